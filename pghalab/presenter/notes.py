@@ -194,7 +194,7 @@ def _build_step_notes(slide: Slide) -> PresenterNotes:
         for_step=plan(planned.index) - plan(planned.index + 1),
         headline=cluster_line(session.state),
         checks=_list_checks(slide),
-        warnings=list_warnings(slide, next_step),
+        warnings=list_warnings(slide),
         notes=state.text(_join_notes(step)),
         commands=tuple(replace(command, text=command.text[:MAX_COMMAND_CHARACTERS]) for command in commands),
         question=_build_question(slide, step),

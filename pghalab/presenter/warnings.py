@@ -2,15 +2,9 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Collection
-
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.alerts import find_alerts
-from pghalab.course.models import Step
 from pghalab.course.running.intended_faults import asks_for_pause
-from pghalab.course.steps import EstimateStep, QuestionStep
-from pghalab.course.templating import find_placeholders
 from pghalab.presenter.findings import remove_other_repairs
 from pghalab.presenter.shown_cluster import hide_bootstrap_alarms
 from pghalab.presenter.slide import Slide
@@ -20,24 +14,13 @@ CONTINUED = "Continued where the last presentation of these lessons ended. You c
 AWAY = "“What if?” is on the projector. Leave it there to continue."
 PAUSED = "The cluster is in maintenance mode, which this lesson did not ask for. Press `m` to run `patronictl resume`."
 REPAIR = "Press `m` to repair the lab."
-_LEADER_MENTION = re.compile(
-    r"\|\s*(?P<row>[\w-]+)\s*\|[^|\n]*\|\s*Leader\s*\|"
-    r"|I am \((?P<log>[\w-]+)\), the leader"
-    r"|\b(?P<prose>[\w-]+) (?:leads|is the leader)\b"
-)
-"""Texts that name the leader: a row of `patronictl list`, a line of Patroni's log, a sentence."""
-_CONDITIONAL = re.compile(
-    r"\b(?:if|when|whether|once|until|unless|as long as|shall|will|would|could|who)\b", re.IGNORECASE
-)
-"""Words that make a sentence conditional, so that it does not describe the current state."""
-_SENTENCE = re.compile(r"(?<=[.:;?])\s")
 
 
-def list_warnings(slide: Slide, following: Step | None) -> tuple[str, ...]:
+def list_warnings(slide: Slide) -> tuple[str, ...]:
     """Return the warnings for the presenter.
 
-    They name why the presentation has stopped, problems of the cluster, and steps whose text names the wrong leader.
-    The console's own warnings and errors, which are kept off the projector, come last.
+    They name why the presentation has stopped, and problems of the cluster. The console's own warnings and errors,
+    which are kept off the projector, come last.
     """
     state = slide.session.state
     status = slide.status
@@ -59,14 +42,8 @@ def list_warnings(slide: Slide, following: Step | None) -> tuple[str, ...]:
     if reason := status.player.untracked_reason:
         warnings.append(f"Cannot follow commands: {reason}. Only the checks show their results.")
     patroni = state.cluster.patroni.value
-    backend = state.backend
-    leader = patroni.leader if patroni is not None else None
     if patroni is not None and patroni.paused and not state.recorded and not asks_for_pause(active.lesson, active.step):
         warnings.append(PAUSED)
-    not_run = position.phase in ("text", "preparing")
-    for label, step in (("this step", position.step if not_run else None), ("the next step", following)):
-        if step is not None and backend is not None:
-            warnings += find_text_mismatches(label, step, leader=leader, nodes=backend.lab.nodes, text=state.text)
     if position.is_continued and position.is_step_open:
         warnings.append(CONTINUED)
     if status.switches.is_away:
@@ -89,48 +66,3 @@ def describe_repair(status: PresentationStatus) -> str:
     if status.position.phase == "preparing" or status.position.opening is not None:
         return f"Repairing the cluster first. {status.repair_reason}"
     return "The cluster was repaired, and set up for this step."
-
-
-def find_text_mismatches(
-    which: str,
-    step: Step,
-    *,
-    leader: str | None,
-    nodes: Collection[str],
-    text: Callable[[str], str],
-) -> tuple[str, ...]:
-    """Return a warning if the text of a step names another leader than the cluster has.
-
-    `which` names the step in the warning, such as `the next step`. `text` fills in this lab's node names.
-    """
-    warnings = []
-    named = find_named_leader(step, nodes, text)
-    if leader and named and named != leader:
-        warnings.append(f"The leader is {leader}, but the text of {which} names {named}.")
-    return tuple(warnings)
-
-
-def find_named_leader(step: Step, nodes: Collection[str], text: Callable[[str], str]) -> str:
-    """Return the leader that a step's text names; empty if it names none, or takes the name from the cluster.
-
-    Questions are ignored: they may describe another cluster.
-    """
-    if isinstance(step.kind, (QuestionStep, EstimateStep)):
-        return ""
-    free = any(rule.kind == "typed" and "node" in rule.types for rule in step.match.all)
-    if not free and not find_placeholders(step.expect) and (name := _first_named_node(text(step.expect), nodes)):
-        return name
-    sentences = [
-        sentence for prose in (step.prose, step.after) for sentence in _SENTENCE.split(" ".join(prose.split()))
-    ]
-    names = (
-        _first_named_node(text(sentence), nodes)
-        for sentence in sentences
-        if not find_placeholders(sentence) and not _CONDITIONAL.search(sentence)
-    )
-    return next(filter(None, names), "")
-
-
-def _first_named_node(text: str, nodes: Collection[str]) -> str:
-    named = (match["row"] or match["log"] or match["prose"] for match in _LEADER_MENTION.finditer(text))
-    return next((name for name in named if name in nodes), "")
