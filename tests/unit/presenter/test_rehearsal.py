@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import json
-import stat
 from collections.abc import Callable
 from contextlib import asynccontextmanager
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -37,8 +35,6 @@ from pghalab.presenter.setup_checks import (
     PROGRAM_MEMORY_MIB,
     check_free_memory,
     check_processor,
-    check_second_terminal,
-    count_terminals,
 )
 from pghalab.presenter.typing_simulator import TypingSpeed
 from tests.support.course.lesson_files import write_lesson
@@ -185,14 +181,6 @@ async def test_summary_marks_lessons_that_take_too_long(tmp_path):
     assert two.endswith(f"{format_duration(second.takes - 60)} too long")
 
 
-def test_notes_need_a_second_terminal():
-    only = check_second_terminal(1, in_terminal=True)
-    assert not only.ok and only.command == "pghalab notes"
-    assert check_second_terminal(2, in_terminal=True).ok
-    for unknown in (check_second_terminal(None, in_terminal=True), check_second_terminal(1, in_terminal=False)):
-        assert unknown.ok and "`pghalab notes`" in unknown.found
-
-
 def test_memory_of_running_nodes_is_already_taken():
     needed = PROGRAM_MEMORY_MIB + 5 * NODE_MEMORY_MIB
     assert check_free_memory(needed, 5).ok and not check_free_memory(needed - 1, 5).ok
@@ -204,14 +192,6 @@ def test_busy_processor_is_reported():
     busy = check_processor(2, 7.5)
     assert idle.ok and idle.found.startswith("1.8 of 2 cores free")
     assert not busy.ok and busy.found.startswith("0.0 of 2 cores free") and busy.fix
-
-
-def test_only_terminals_of_the_user_count(tmp_path):
-    (tmp_path / "file").touch()
-    devices = [Path("/dev/null").stat(), (tmp_path / "file").stat()]
-    assert stat.S_ISCHR(devices[0].st_mode)
-    assert count_terminals(devices, devices[0].st_uid) == 1
-    assert count_terminals(devices, devices[0].st_uid + 1) == 0
 
 
 def test_page_address_is_reported_without_its_code(tmp_path, monkeypatch):
@@ -236,7 +216,6 @@ def test_check_of_the_setup_writes_nothing(tmp_path, capsys):
     assert cli.main(["rehearse", "--room"]) == 1
     lines = capsys.readouterr().out.splitlines()
     assert lines[0].startswith("NO  engine")
-    assert any(line.startswith("ok  second terminal") for line in lines)
     assert any(line[4:].startswith("processor") for line in lines)
     assert not (tmp_path / "state" / "labs").exists()
 
