@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random
 
-CHARACTERS_PER_SECOND = 11.0
-"""Characters per second at speed 1, for easy keys."""
+CHARACTERS_PER_SECOND = 10.0
+"""Characters per second at speed 1."""
 MAX_COMMAND_SECONDS = 2.0
 """Maximum seconds at speed 1; longer commands are typed faster. Only the first command of a step is typed."""
 MAX_SPEED_FACTOR = 8.0
@@ -17,13 +17,6 @@ SPEED_STEP_FACTOR = 1.25
 """Factor by which one key press changes the speed."""
 _SPREAD = 0.7
 """Standard deviation of the logarithm of a delay, at jitter 1."""
-_NEW_LINE_FACTOR = 4.0
-"""Factor for the first character of a line."""
-_NEW_WORD_FACTOR = 1.3
-_HARD_KEY_FACTOR = 1.4
-"""Factor for characters that need Shift or are at the edge of the keyboard."""
-_SAME_KEY_FACTOR = 0.7
-"""Factor for repeating a key."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,21 +41,9 @@ class TypingSpeed:
 
 def simulate_delays(text: str, jitter: float, random: Random) -> list[float]:
     """Return the delay in seconds before each character, at the normal typing speed."""
-    delays = [
-        _weight(before, char) * _spread(jitter, random) / CHARACTERS_PER_SECOND
-        for before, char in zip(" " + text, text, strict=False)
-    ]
+    delays = [_spread(jitter, random) / CHARACTERS_PER_SECOND for _ in text]
     total = sum(delays)
     return [delay * MAX_COMMAND_SECONDS / total for delay in delays] if total > MAX_COMMAND_SECONDS else delays
-
-
-def _weight(before: str, char: str) -> float:
-    if before == "\n":
-        return _NEW_LINE_FACTOR
-    if char == before:
-        return _SAME_KEY_FACTOR
-    weight = _NEW_WORD_FACTOR if before == " " else 1.0
-    return weight if char.islower() or char in " -/." else weight * _HARD_KEY_FACTOR
 
 
 def _spread(jitter: float, random: Random) -> float:
