@@ -21,9 +21,7 @@ from pghalab.presenter.warnings import list_warnings
 from pghalab.session.session import Session
 
 TITLE_PAGE = "Title page"
-MAX_COMMANDS = 100
-MAX_COMMAND_CHARACTERS = 1_000
-"""Maximum characters of an earlier command."""
+MAX_COMMANDS = 8
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,7 +171,6 @@ def _build_step_notes(slide: Slide) -> PresenterNotes:
     plan = planned.playlist.planned_seconds_from
     elapsed = 0.0 if planned.phase == "title" else float(status.seconds)
     remaining = 0.0 if position.has_ended else plan(planned.index)
-    commands = status.player.commands[-MAX_COMMANDS:]
     return PresenterNotes(
         lesson=position.lesson.id,
         number=lesson.number,
@@ -196,7 +193,7 @@ def _build_step_notes(slide: Slide) -> PresenterNotes:
         checks=_list_checks(slide),
         warnings=list_warnings(slide),
         notes=state.text(_join_notes(step)),
-        commands=tuple(replace(command, text=command.text[:MAX_COMMAND_CHARACTERS]) for command in commands),
+        commands=status.player.commands[-MAX_COMMANDS:],
         question=_build_question(slide, step),
         paused=switches.paused,
         black=switches.black,

@@ -8,14 +8,12 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Collection
-from dataclasses import dataclass, replace
-from operator import itemgetter
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 from pghalab.codec import from_json, to_json
-from pghalab.lab.host.ipc import MAX_LINE_BYTES
-from pghalab.lab.host.json_lines import JsonLines, encode, keep_connected
+from pghalab.lab.host.json_lines import JsonLines, keep_connected
 from pghalab.presenter.notes import PresenterNotes
 from pghalab.presenter.status import PresentationChanged
 from pghalab.presenter.switches import KEYS, Key
@@ -27,13 +25,9 @@ if TYPE_CHECKING:
 
 NAME = "notes"
 MAX_CLIENTS = 4
-MAX_TEXT_CHARACTERS = 20_000
-"""Maximum characters of a text, and items of a list, that a client accepts."""
-_SIZE_LIMITS = ((8, 40, 8_000), (1, 8, 1_000), (0, 0, 100))
-"""Size limits for the notes: the number of commands, the number of checks or warnings, and the characters of a text.
-
-They are tried in order until the message fits into one line of the socket's protocol.
-"""
+MAX_TEXT_CHARACTERS = 8_000
+"""Maximum characters of a text, and items of a list, that a client accepts. The server shortens longer texts."""
+MAX_MESSAGE_BYTES = 16 * 1024**2
 _log = logging.getLogger(__name__)
 
 
@@ -56,7 +50,8 @@ class NotesServer:
 
     def _send(self, clients: Collection[JsonLines]) -> None:
         if clients:
-            message = _to_message(None if self._presentation is None else self._presentation.notes)
+            notes = None if self._presentation is None else to_json(self._presentation.notes)
+            message = {"notes": map_texts(notes, lambda text: text[:MAX_TEXT_CHARACTERS])}
             for client in clients:
                 client.send(message)
 
@@ -81,25 +76,6 @@ class NotesServer:
                 raise ValueError(f"not a command for the presentation: {message!r:.80}")
 
 
-def _to_message(notes: PresenterNotes | None) -> dict[str, Any]:
-    """Return the message with the notes, shortened until its JSON is below `MAX_LINE_BYTES`."""
-    message: dict[str, Any] = {"notes": None}
-    if notes is None:
-        return message
-    for commands, items, longest in _SIZE_LIMITS:
-        notes = replace(
-            notes,
-            commands=notes.commands[-commands:] if commands else (),
-            checks=notes.checks[:items],
-            warnings=notes.warnings[:items],
-            findings=notes.findings[:items],
-        )
-        message = {"notes": map_texts(to_json(notes), itemgetter(slice(longest)))}
-        if len(encode(message)) < MAX_LINE_BYTES:
-            break
-    return message
-
-
 @dataclass(frozen=True, slots=True)
 class NotesUpdate:
     """The state of the controlling console, and its last notes."""
@@ -122,7 +98,10 @@ class NotesClient:
     async def follow(self) -> None:
         """Follow the notes until cancelled."""
         await keep_connected(
-            self._folder, self._read_updates, lambda: self._on_update(NotesUpdate("offline", self._last))
+            self._folder,
+            self._read_updates,
+            lambda: self._on_update(NotesUpdate("offline", self._last)),
+            max_line_bytes=MAX_MESSAGE_BYTES,
         )
 
     async def _read_updates(self, console: JsonLines) -> None:

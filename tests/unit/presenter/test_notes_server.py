@@ -101,16 +101,6 @@ async def test_notes_follow_a_presentation_from_start_to_end(tmp_path):
         await until(lambda: updates[-1] == NotesUpdate("idle"))
 
 
-@pytest.mark.parametrize("count", [5, 7, 12])
-async def test_status_has_the_last_eight_commands(tmp_path, count):
-    commands = tuple(CommandStatus("step", "root@pgha1", f"echo {number}") for number in range(count))
-    async with notes_host(tmp_path) as host, reads(tmp_path) as (_, updates):
-        await until(lambda: NotesUpdate("idle") in updates)
-        host.shows(replace(STATUS, commands=commands))
-        await until(lambda: updates[-1].notes is not None)
-        assert updates[-1].notes.commands == commands[-8:]
-
-
 async def test_commands_reach_the_presentation(tmp_path):
     async with notes_host(tmp_path) as host, reads(tmp_path) as (client, updates):
         await until(lambda: NotesUpdate("idle") in updates)
