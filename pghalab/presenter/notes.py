@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from pghalab.course.asides import split_text
+from pghalab.course.events import CheckResult
 from pghalab.course.models import Step
 from pghalab.course.steps import QuestionStep
 from pghalab.presenter.confirmation import Confirmation
@@ -16,6 +17,7 @@ from pghalab.presenter.recap import format_title
 from pghalab.presenter.shown_cluster import cluster_line
 from pghalab.presenter.slide import Slide
 from pghalab.presenter.status import CommandStatus, GoalStatus, WaitStatus
+from pghalab.presenter.switches import Switches
 from pghalab.presenter.time_slot import Omission, suggest_omissions
 from pghalab.presenter.warnings import list_warnings
 from pghalab.session.session import Session
@@ -25,27 +27,12 @@ MAX_COMMANDS = 8
 
 
 @dataclass(frozen=True, slots=True)
-class CheckStatus:
-    """The result of one check."""
-
-    check: str
-    ok: bool
-    known: bool
-    """False if the check could not run."""
-    actual: str
-    node: str = ""
-
-
-@dataclass(frozen=True, slots=True)
 class QuestionStatus:
     """The question on the audience's screen."""
 
-    text: str
     options: tuple[str, ...]
     right: int
     """Index into `options`."""
-    explain: tuple[str, ...]
-    """One explanation for each option."""
     revealed: bool
     votes: tuple[int, ...] = ()
     """The votes for each option, once there are any."""
@@ -65,9 +52,6 @@ class SlotStatus:
 class PresenterNotes:
     """The content of the notes at one moment."""
 
-    lesson: str
-    """The id of the lesson."""
-    number: int
     lesson_title: str
     step: str
     """The id of the step."""
@@ -92,7 +76,7 @@ class PresenterNotes:
     """Planned seconds for the current step and all later ones."""
     headline: str = ""
     """The cluster's state in one line."""
-    checks: tuple[CheckStatus, ...] = ()
+    checks: tuple[CheckResult, ...] = ()
     """The last results of the step's checks."""
     warnings: tuple[str, ...] = ()
     """Warnings for the presenter, most severe first."""
@@ -105,15 +89,7 @@ class PresenterNotes:
     """Viewers who have sent an estimate for this step."""
     looking: str = ""
     """The id of the earlier step on the screen; empty if the current step is shown."""
-    paused: bool = False
-    black: bool = False
-    """The audience sees a black screen."""
-    own_shell: bool = False
-    """The presenter is typing in a shell."""
-    auto: bool = False
-    """The presentation continues automatically."""
-    speed: float = 1.0
-    """The speed of typing and pauses; 1 is normal."""
+    switches: Switches = field(default_factory=Switches)
     viewers: int = 0
     """Browsers that show the audience's page."""
     page_address: str = ""
@@ -161,7 +137,6 @@ def _build_step_notes(slide: Slide) -> PresenterNotes:
     session = slide.session
     state = slide.state
     status = slide.status
-    switches = status.switches
     position = status.position
     step = position.step if position.earlier is None else position.earlier.step
     lesson = state.course.lesson_of(step.id)
@@ -172,8 +147,6 @@ def _build_step_notes(slide: Slide) -> PresenterNotes:
     elapsed = 0.0 if planned.phase == "title" else float(status.seconds)
     remaining = 0.0 if position.has_ended else plan(planned.index)
     return PresenterNotes(
-        lesson=position.lesson.id,
-        number=lesson.number,
         lesson_title=state.text(lesson.title),
         step=position.step.id,
         title=state.text(step.title),
@@ -195,11 +168,7 @@ def _build_step_notes(slide: Slide) -> PresenterNotes:
         notes=state.text(_join_notes(step)),
         commands=status.player.commands[-MAX_COMMANDS:],
         question=_build_question(slide, step),
-        paused=switches.paused,
-        black=switches.black,
-        own_shell=switches.own_shell,
-        auto=switches.auto,
-        speed=switches.typing_speed.speed,
+        switches=status.switches,
         estimates=len(status.estimates_by_step.get(step.id, ())),
         viewers=state.viewers,
         page_address=state.page_address,
@@ -214,16 +183,13 @@ def _build_step_notes(slide: Slide) -> PresenterNotes:
     )
 
 
-def _list_checks(slide: Slide) -> tuple[CheckStatus, ...]:
+def _list_checks(slide: Slide) -> tuple[CheckResult, ...]:
     """Return the results of the current step's checks; none before it has run, because they are expected to fail."""
     state = slide.session.state
     step = slide.position.step
     if not slide.position.has_run or state.hides_checks(step):
         return ()
-    return tuple(
-        CheckStatus(state.text(result.check), result.ok, result.known, result.actual, result.node or "")
-        for result in state.statuses[step.id].results
-    )
+    return tuple(replace(result, check=state.text(result.check)) for result in state.statuses[step.id].results)
 
 
 def _describe_origin(origin: Position) -> str:
@@ -268,8 +234,6 @@ def _build_question(slide: Slide, step: Step) -> QuestionStatus | None:
     kind = step.kind
     if not isinstance(kind, QuestionStep):
         return None
-    text = slide.state.text
-    choices = tuple(map(text, kind.choices))
-    explain = tuple(map(text, kind.explain))
+    choices = tuple(map(slide.state.text, kind.choices))
     votes = slide.status.votes_by_step.get(step.id, ())
-    return QuestionStatus(text(kind.text), choices, kind.right, explain, slide.shows_answer, votes)
+    return QuestionStatus(choices, kind.right, slide.shows_answer, votes)

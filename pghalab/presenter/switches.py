@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Literal, get_args
 
 from pghalab.presenter.typing_simulator import TypingSpeed
@@ -30,7 +30,7 @@ KEYS: tuple[Key, ...] = get_args(Key)
 class Switches:
     """The modes of a presentation, which do not depend on its position."""
 
-    typing_speed: TypingSpeed
+    typing_speed: TypingSpeed = field(default_factory=TypingSpeed)
     auto: bool = False
     """The presentation continues without key presses."""
     loop: bool = False

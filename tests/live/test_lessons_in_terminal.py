@@ -99,7 +99,7 @@ async def test_remote_controls_a_presentation(settings):
         screen.press(BLACK)
         screen.until(lambda text: not text.strip(), "a black screen")
         screen.press(NEXT)
-        await projector.until(lambda now: not now.black, 10)
+        await projector.until(lambda now: not now.switches.black, 10)
         screen.press(BACK)
         await projector.until(lambda now: now.looking, 10)
         screen.press(ESCAPE)

@@ -154,7 +154,7 @@ async def forget_pause(speaker):
     screen.press("patronictl pause\r")
     screen.until(lambda text: "Success" in text, "the pause", KEY_SECONDS)
     screen.press(LEAVE_SHELL)
-    await projector.until(lambda now: PAUSED in now.warnings and not now.own_shell, KEY_SECONDS)
+    await projector.until(lambda now: PAUSED in now.warnings and not now.switches.own_shell, KEY_SECONDS)
     speaker.click(await speaker.present_until("failover-return", "ready"))
     await projector.until(lambda now: any("patronictl" in finding.fix for finding in now.findings), MAX_STEP_SECONDS)
     screen.press("m")

@@ -8,17 +8,19 @@ from dataclasses import replace
 import pytest
 from textual.widgets import Static
 
+from pghalab.course.events import CheckResult
 from pghalab.lab.host import json_lines
 from pghalab.lab.host.paths import user_settings_file
 from pghalab.presenter.confirmation import Confirmation
 from pghalab.presenter.findings import FindingStatus
-from pghalab.presenter.notes import CheckStatus, QuestionStatus, SlotStatus
+from pghalab.presenter.notes import QuestionStatus, SlotStatus
 from pghalab.presenter.notes_server import NotesUpdate
 from pghalab.presenter.screens import notes
 from pghalab.presenter.screens.notes import NO_PRESENTATION, NotesApp
 from pghalab.presenter.status import CommandStatus
-from pghalab.presenter.switches import KEYS
+from pghalab.presenter.switches import KEYS, Switches
 from pghalab.presenter.time_slot import Omission
+from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.presenter.waits import WaitStatus
 from tests.support.session.notes_host import notes_host
 from tests.support.ui.console import painted, until
@@ -133,10 +135,10 @@ async def test_control_characters_and_markup_are_shown_as_text(folder):
         next_title=HOSTILE,
         next_command=said,
         headline=HOSTILE,
-        checks=(CheckStatus(HOSTILE, False, True, HOSTILE, HOSTILE),),
+        checks=(CheckResult(HOSTILE, False, HOSTILE, "", HOSTILE),),
         warnings=(HOSTILE, "two\nlines"),
         notes=f"Say: {HOSTILE}\n\nAsked: {HOSTILE}? {HOSTILE}\n\n{HOSTILE}",
-        question=QuestionStatus(HOSTILE, (HOSTILE, HOSTILE), 1, (HOSTILE, HOSTILE), False, (1, 2)),
+        question=QuestionStatus((HOSTILE, HOSTILE), 1, False, (1, 2)),
         looking=HOSTILE,
     )
     async with notes_host(folder) as host, reading(folder, (120, 40)) as (app, pilot):
@@ -151,7 +153,7 @@ def content(status):
 
 
 def test_question_has_its_answer_and_votes():
-    asked = QuestionStatus("How many?", ("one", "two", "three"), 1, ("", "", ""), False)
+    asked = QuestionStatus(("one", "two", "three"), 1, False)
     first = content(replace(STATUS, question=asked)).splitlines()[0]
     assert first == "Question for the audience: b is right: two"
     known = replace(STATUS, question=replace(asked, revealed=True, votes=(1, 12, 0)))
@@ -196,22 +198,23 @@ async def test_small_terminal_shows_the_wait_its_key_and_the_lesson_to_leave_out
         host.shows(replace(STATUS, wait=wait, slot=slot, page_address="http://127.0.0.1:8400/abcdefgh"))
         texts = (wait.text, "S stops it", "To save 9:00, you could leave out 12 “Logins”.", "Say: one")
         await until(pilot, lambda: all(text in painted(pilot) for text in texts))
-        host.shows(replace(STATUS, own_shell=True, slot=replace(slot, spare_seconds=-600)))
+        host.shows(replace(STATUS, switches=Switches(own_shell=True), slot=replace(slot, spare_seconds=-600)))
         await until(pilot, lambda: "there leaves it" in painted(pilot) and "which is not enough" in painted(pilot))
 
 
 def test_unusual_states_are_beside_the_clock():
-    odd = replace(STATUS, phase="failed", looking="x", paused=True, black=True, own_shell=True, auto=True, speed=1.25)
+    switches = Switches(TypingSpeed(1.25), paused=True, black=True, own_shell=True, auto=True)
+    odd = replace(STATUS, phase="failed", looking="x", switches=switches)
     said = "  ".join(one.plain for one in notes.render_indicators(odd))
     assert said == ("STOPPED  ◂ showing an earlier step  ‖ paused  ■ black screen  your own shell  ▸ automatic  1.2×")
     assert [one.plain for one in notes.render_indicators(STATUS)] == ["the command has not run yet"]
 
 
 def test_failed_checks_come_first():
-    bad = tuple(CheckStatus(f"check {number}", False, True, "no") for number in range(6))
-    lines = notes.render_checks((CheckStatus("it holds", True, True, "yes"), *bad)).plain.splitlines()
+    bad = tuple(CheckResult(f"check {number}", False, "no", "") for number in range(6))
+    lines = notes.render_checks((CheckResult("it holds", True, "yes", ""), *bad)).plain.splitlines()
     assert lines[0] == "✗ check 0: no" and lines[-2:] == ["and 2 more failed", "✓ 1 of 7 checks pass"]
-    assert notes.render_checks((CheckStatus("it holds", True, True, "yes"),)).plain == "✓ it holds"
+    assert notes.render_checks((CheckResult("it holds", True, "yes", ""),)).plain == "✓ it holds"
     assert notes.render_checks(()).plain == ""
 
 

@@ -19,9 +19,10 @@ from textual.screen import Screen
 from textual.widgets import Digits, Static
 
 from pghalab.cluster.tables import format_duration
+from pghalab.course.events import CheckResult
 from pghalab.course.presenter_notes import LABEL
 from pghalab.presenter.findings import FindingStatus
-from pghalab.presenter.notes import CheckStatus, PresenterNotes, QuestionStatus, SlotStatus
+from pghalab.presenter.notes import PresenterNotes, QuestionStatus, SlotStatus
 from pghalab.presenter.notes_server import NotesClient, NotesUpdate
 from pghalab.presenter.position import STOPS, Phase
 from pghalab.presenter.screens.goals import render_goals
@@ -108,23 +109,24 @@ def render_indicators(notes: PresenterNotes) -> list[Content]:
     label, style = _PHASES[notes.phase]
     if notes.wait is not None and notes.phase in ("text", "typing", "ready"):
         label = "waiting"
+    switches = notes.switches
     signs = [plain(label, style)]
     if notes.looking:
         signs.append(plain("◂ showing an earlier step", WARN))
     if notes.is_left_out:
         signs.append(plain("the command was not needed", WARN))
-    if notes.paused:
+    if switches.paused:
         signs.append(plain("‖ paused", f"bold {WARN}"))
-    if notes.black:
+    if switches.black:
         signs.append(plain("■ black screen", f"bold {WARN}"))
-    if notes.own_shell:
+    if switches.own_shell:
         signs.append(plain("your own shell", WARN))
-    if notes.auto:
+    if switches.auto:
         signs.append(plain("▸ automatic", QUIET))
     if notes.page_address:
         signs.append(plain(format_count(notes.viewers, "viewer"), QUIET))
-    if notes.speed != 1.0:
-        signs.append(plain(f"{notes.speed:.2g}×", QUIET))
+    if switches.typing_speed.speed != 1.0:
+        signs.append(plain(f"{switches.typing_speed.speed:.2g}×", QUIET))
     return signs
 
 
@@ -216,7 +218,7 @@ def render_results(notes: PresenterNotes) -> Content:
     return render_goals(notes.goals) if notes.goals and not has_failed else render_checks(notes.checks)
 
 
-def render_checks(results: Iterable[CheckStatus]) -> Content:
+def render_checks(results: Iterable[CheckResult]) -> Content:
     """Return the failed checks and the number of passed ones."""
     rows = list(results)
     failed = [result for result in rows if not result.ok]
@@ -233,7 +235,7 @@ def render_checks(results: Iterable[CheckStatus]) -> Content:
     return Content("\n").join(lines)
 
 
-def _list_checks(rows: list[CheckStatus]) -> str:
+def _list_checks(rows: list[CheckResult]) -> str:
     return _join_lines("; ".join(dict.fromkeys(result.check for result in rows)))
 
 
@@ -245,7 +247,7 @@ def render_next_action(notes: PresenterNotes, key: str) -> Content:
 
 def render_wait(notes: PresenterNotes, skip_key: str, leave_key: str) -> Content:
     """Return what keeps the presentation from continuing, and the key that ends the wait; empty if nothing does."""
-    if notes.own_shell:
+    if notes.switches.own_shell:
         return plain(f"The shell on the projector gets the keys. {leave_key} there leaves it.", WARN)
     if notes.wait is None:
         return Content("")

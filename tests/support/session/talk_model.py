@@ -167,7 +167,9 @@ class TalkModel(RuleBasedStateMachine):
     def _change_nothing(self, action, *arguments):
         """Nothing changes the lab, except a step of the talk, a repair or a yes."""
         stage = self.stage
-        was_at_rest = stage.is_at_rest and (not self.is_automatic or stage.notes.paused) and arguments != ("pause",)
+        was_at_rest = (
+            stage.is_at_rest and (not self.is_automatic or stage.notes.switches.paused) and arguments != ("pause",)
+        )
         before = stage.changes
         action(*arguments)
         assert not was_at_rest or stage.changes == before, "The lab has changed by itself."
@@ -176,7 +178,7 @@ class TalkModel(RuleBasedStateMachine):
 
     def _leave(self):
         """Stop the clock of an automatic talk, and return the notes of the page."""
-        if self.is_automatic and not self.stage.notes.paused:
+        if self.is_automatic and not self.stage.notes.switches.paused:
             self.stage.press("pause")
         self.was_at_rest = self.stage.is_at_rest
         return self.stage.notes

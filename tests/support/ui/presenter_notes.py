@@ -2,7 +2,8 @@
 
 from textual.widgets import Digits, Static
 
-from pghalab.presenter.notes import CheckStatus, PresenterNotes
+from pghalab.course.events import CheckResult
+from pghalab.presenter.notes import PresenterNotes
 from pghalab.presenter.status import CommandStatus
 
 NOTES = (
@@ -10,8 +11,6 @@ NOTES = (
     "Point at: the Patroni pane."
 )
 STATUS = PresenterNotes(
-    lesson="leader",
-    number=10,
     lesson_title="The first leader",
     step="leader-start",
     title="Start Patroni on pgha1",
@@ -29,9 +28,9 @@ STATUS = PresenterNotes(
     for_step=60.0,
     headline="lab pgha · ● 5 of 5 nodes up · ★ pgha1 leads, timeline 1, 2 streaming",
     checks=(
-        CheckStatus("etcd runs as postgres", True, True, "the server runs", "pgha1"),
-        CheckStatus("Patroni runs as postgres", False, True, "it does not run", "pgha1"),
-        CheckStatus("the login works", False, False, "nobody could look", "pgha2"),
+        CheckResult("etcd runs as postgres", True, "the server runs", "", "pgha1"),
+        CheckResult("Patroni runs as postgres", False, "it does not run", "", "pgha1"),
+        CheckResult("the login works", False, "nobody could look", "", "pgha2", known=False),
     ),
     warnings=("The leader is pgha3, but the text of the next step names pgha1.",),
     notes=NOTES,

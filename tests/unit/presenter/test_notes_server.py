@@ -9,8 +9,9 @@ from dataclasses import replace
 
 import pytest
 
+from pghalab.course.events import CheckResult
 from pghalab.lab.host import ipc, json_lines
-from pghalab.presenter.notes import CheckStatus, PresenterNotes, QuestionStatus
+from pghalab.presenter.notes import PresenterNotes, QuestionStatus
 from pghalab.presenter.notes_server import (
     MAX_CLIENTS,
     MAX_TEXT_CHARACTERS,
@@ -28,8 +29,6 @@ from tests.support.session.presentation import presentation
 from tests.support.waiting import until
 
 STATUS = PresenterNotes(
-    "leader",
-    10,
     "The first leader",
     "leader-start",
     "Start Patroni on pgha1",
@@ -42,7 +41,7 @@ STATUS = PresenterNotes(
     planned=600.0,
     remaining=540.0,
     headline="lab pgha",
-    checks=(CheckStatus("patroni runs", False, True, "it does not run", "pgha1"),),
+    checks=(CheckResult("patroni runs", False, "it does not run", "", "pgha1"),),
     notes="Say: a word.",
 )
 
@@ -199,7 +198,7 @@ HUGE = "\U0001f600" * 90_000
     "status",
     [
         replace(STATUS, commands=tuple(CommandStatus("s", "postgres@pgha1", HUGE) for _ in range(100))),
-        replace(STATUS, warnings=(HUGE,) * 100, question=QuestionStatus(HUGE, (HUGE,) * 4, 0, (HUGE,) * 4, False)),
+        replace(STATUS, warnings=(HUGE,) * 100, question=QuestionStatus((HUGE,) * 4, 0, False)),
         replace(STATUS, notes="half a pair \ud83d, an escape \x1b[31m"),
     ],
     ids=["commands", "warnings", "half a pair"],
@@ -210,7 +209,7 @@ async def test_long_status_is_shortened(tmp_path, status):
         await until(lambda: updates and updates[-1].console in ("presenting", "unreadable"))
         (now,) = (one.notes for one in updates[-1:])
         assert now is not None and updates[-1].console == "presenting"
-        assert (now.lesson, now.phase, now.title) == (STATUS.lesson, STATUS.phase, STATUS.title)
+        assert (now.step, now.phase, now.title) == (STATUS.step, STATUS.phase, STATUS.title)
         assert len(now.notes) <= MAX_TEXT_CHARACTERS and status.notes.startswith(now.notes)
 
 
@@ -231,6 +230,6 @@ async def test_client_controls_a_real_presentation(tmp_path, lab, sources):
         await until(lambda: updates[-1].notes is not None and updates[-1].notes.step == "more")
         assert tester.presentation.position.step.id == "more"
         reader.press("black")
-        await until(lambda: updates[-1].notes is not None and updates[-1].notes.black)
+        await until(lambda: updates[-1].notes is not None and updates[-1].notes.switches.black)
         notes_server.set_presentation(None)
         await until(lambda: updates[-1] == NotesUpdate("idle"))

@@ -429,15 +429,15 @@ async def test_pause_black_and_panes_pause_the_typing(harness_with_shells):
             assert tester.shell.typed == b"" and tester.is_at("typing")
             tester.presentation.press(key)
         tester.presentation.press("black")
-        assert tester.notes.black and tester.notes.does == "show the step again"
+        assert tester.notes.switches.black and tester.notes.does == "show the step again"
         tester.presentation.press("next")
-        assert not tester.notes.black and tester.shell.typed == b"" and tester.is_at("typing")
+        assert not tester.notes.switches.black and tester.shell.typed == b"" and tester.is_at("typing")
         tester.presentation.press("cluster")
         tester.presentation.press("back")
         assert not tester.presentation.switches.cluster and tester.notes.looking == ""
         tester.presentation.press("pause")
         tester.presentation.press("next")
-        assert not tester.notes.paused and tester.is_at("ready")
+        assert not tester.notes.switches.paused and tester.is_at("ready")
 
 
 async def test_each_key_types_one_character(harness_with_shells):
@@ -690,7 +690,7 @@ async def test_presenter_uses_the_shell(harness_with_shells):
         await tester.until(lambda: tester.presentation.player.is_typing)
         tester.advance(0.3)
         tester.presentation.set_switches(own_shell=True)
-        assert tester.notes.own_shell
+        assert tester.notes.switches.own_shell
         tester.advance(9.0)
         assert tester.is_at("typing")
         tester.presentation.return_from_shell(touched=False)
