@@ -9,9 +9,9 @@ from pghalab.cluster.map import legend
 from pghalab.cluster.map.drawing import draw_map, get_placeholder
 from pghalab.cluster.map.machines import list_links, list_machine_rows
 from pghalab.cluster.models import ClusterState
-from pghalab.cluster.tables import Cell, Line, format_cell
+from pghalab.cluster.tables import Line, format_cell
 from pghalab.cluster.write_status import describe_writes
-from pghalab.presenter.audience.redaction import COVER, AudienceRedactor
+from pghalab.presenter.audience.redaction import AudienceRedactor
 
 SMALL_COLUMNS = 47
 """For a phone, on which more columns would be too small to read."""
@@ -48,14 +48,8 @@ def build_map(cluster: ClusterState, redactor: AudienceRedactor) -> PageMap | No
 
 def _cover(line: Line, redactor: AudienceRedactor) -> Line:
     """Return a line of the same length in which private data is masked."""
-    characters = list("".join(cell.text for cell in line))
-    for start, end in redactor.spans("".join(characters)):
-        characters[start:end] = COVER * (end - start)
-    cells: list[Cell] = []
-    for cell in line:
-        cells.append(replace(cell, text="".join(characters[: len(cell.text)])))
-        del characters[: len(cell.text)]
-    return tuple(cells)
+    texts = redactor.cover([cell.text for cell in line])
+    return tuple(replace(cell, text=text) for cell, text in zip(line, texts, strict=True))
 
 
 def _describe(cluster: ClusterState) -> Iterator[str]:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 import socket
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import islice
 
 from pghalab.lab.host.paths import find_home
 from pghalab.redact import Secrets
@@ -29,12 +30,19 @@ class AudienceRedactor:
         longest_first = "|".join(re.escape(name) for name in sorted(self._names, key=len, reverse=True))
         self._pattern = re.compile(rf"(?<![\w-])(?:{longest_first})(?![\w-])") if self._names else None
 
-    def spans(self, text: str) -> list[tuple[int, int]]:
-        """Return the start and end of everything to hide."""
-        spans = self._secrets.spans(text)
+    def cover(self, pieces: Sequence[str]) -> list[str]:
+        """Return the pieces of one line with each private character masked, so that they keep their lengths."""
+        line = "".join(pieces)
+        spans = self._secrets.spans(line)
         if self._pattern is not None:
-            spans += [match.span() for match in self._pattern.finditer(text)]
-        return spans
+            spans += [match.span() for match in self._pattern.finditer(line)]
+        if not spans:
+            return list(pieces)
+        characters = list(line)
+        for start, end in spans:
+            characters[start:end] = COVER * (end - start)
+        covered = iter(characters)
+        return ["".join(islice(covered, len(piece))) for piece in pieces]
 
     def redact(self, text: str) -> str:
         """Return the text with every secret and private name replaced."""

@@ -74,20 +74,11 @@ class RedactionFilter(LineFilter):
 
     def apply(self, segments: list[Segment], background: Color) -> list[Segment]:
         """Return the segments of a line with private data masked, and their widths unchanged."""
-        text = "".join(segment.text for segment in segments if not segment.control)
-        spans = self._hidden.spans(text)
-        if not spans:
+        texts = ["" if segment.control else segment.text for segment in segments]
+        covered = self._hidden.cover(texts)
+        if covered == texts:
             return segments
-        covered = []
-        column = 0
-        for segment in segments:
-            if segment.control:
-                covered.append(segment)
-                continue
-            chars = list(segment.text)
-            for begin, end in spans:
-                for index in range(max(begin - column, 0), min(end - column, len(chars))):
-                    chars[index] = COVER
-            column += len(chars)
-            covered.append(Segment("".join(chars), segment.style))
-        return covered
+        return [
+            segment if segment.control else Segment(text, segment.style)
+            for segment, text in zip(segments, covered, strict=True)
+        ]
