@@ -132,10 +132,16 @@ class Classroom:
     """The code with which the first machine controls the others; empty for a class on one machine."""
 
     @property
-    def last_number(self) -> int:
-        """The highest number of a participant on any machine; 0 without participants."""
+    def all_participants(self) -> tuple[Participant, ...]:
+        """The participants of this machine, and the places of the other machines."""
         remote = (participant for machine in self.machines for participant in machine.participants)
-        return max((participant.number for participant in (*self.participants, *remote)), default=0)
+        return (*self.participants, *remote)
+
+    @property
+    def codes(self) -> list[str]:
+        """All secret codes of the class."""
+        personal = (participant.code for participant in self.all_participants)
+        return [code for code in (self.join_code, self.board_code, self.machine_code, *personal) if code]
 
     def find_machine(self, code: str = "", number: int = 0) -> SwarmMachine | None:
         """Return the other machine that has the participant with this code or number, if any."""

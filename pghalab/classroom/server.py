@@ -38,11 +38,8 @@ async def serve_class(
 
     Return True if the class was ended, and False if a signal only stopped this process.
     """
-    remote = (participant for machine in classroom.machines for participant in machine.participants)
-    codes = (classroom.join_code, classroom.board_code, classroom.machine_code)
-    for code in (*codes, *(participant.code for participant in (*classroom.participants, *remote))):
-        if code:
-            hide_in_log(code)
+    for code in classroom.codes:
+        hide_in_log(code)
     # Browsers remember the certificate that their user has accepted, and would warn again about another one.
     if is_self_signed(classroom) and not certificate_file().exists():
         generate_certificate(certificate_file(), classroom.listen)

@@ -293,7 +293,7 @@ class ClassService:
         """Create more places, and return the message for the board; raises LabError."""
         if not count.isdecimal() or not 1 <= int(count) <= MAX_PARTICIPANTS - len(self.classroom.participants):
             raise LabError(f"A class has at most {MAX_PARTICIPANTS} participants.", kind="bad-value")
-        last = self.classroom.last_number
+        last = max((participant.number for participant in self.classroom.all_participants), default=0)
         for number in range(last + 1, last + 1 + int(count)):
             added = create_participant(number, self.classroom.group)
             hide_in_log(added.code)

@@ -45,6 +45,7 @@ from pghalab.presenter.audience.secret_code_server import (
     is_same_code,
     is_same_origin,
     read_code,
+    read_json,
 )
 
 log = logging.getLogger(__name__)
@@ -125,16 +126,8 @@ class ClassServer(SecretCodeServer):
 
     def has_code(self, code: str) -> bool:
         """Return whether the class, a participant or the board has this code."""
-        classroom = self._service.classroom
-        codes = (
-            classroom.join_code,
-            classroom.board_code,
-            classroom.machine_code,
-            *(participant.code for participant in classroom.participants),
-            *(participant.code for machine in classroom.machines for participant in machine.participants),
-        )
         # Every code is compared, so the time does not show which one matched.
-        return any([is_same_code(code, expected) for expected in codes if expected])
+        return any([is_same_code(code, expected) for expected in self._service.classroom.codes])
 
     def find_source(self, request: web.Request) -> str:
         """Return the browser's IP address, from `X-Forwarded-For` behind a reverse proxy on this machine."""
@@ -152,19 +145,10 @@ class ClassServer(SecretCodeServer):
             return None
         return web.Response(status=403, body=self._files["no_cookie.html"], content_type="text/html")
 
-    def find_viewer(self, request: web.Request) -> str | None:
-        """Return the browser's ID from the signed cookie that `remember_viewer` set; None without a valid one."""
-        cookie = request.cookies.get(self._name_cookie("viewer"), "")
-        viewer = cookie[:32]
-        return viewer if is_same_code(cookie, self._sign(viewer)) else None
-
-    def remember_viewer(self, request: web.Request, response: web.StreamResponse) -> None:
-        """Give the browser a signed cookie with a random ID, unless it has one."""
-        if self.find_viewer(request) is None:
-            viewer = self._sign(secrets.token_hex(16))
-            response.set_cookie(
-                self._name_cookie("viewer"), viewer, httponly=True, samesite="Strict", secure=request.secure
-            )
+    @property
+    def viewer_cookie(self) -> str:
+        """The name of the cookie that identifies a browser."""
+        return self._name_cookie("viewer")
 
     def _name_cookie(self, kind: str) -> str:
         """Return the name of a cookie of this class.
@@ -259,7 +243,7 @@ class ClassServer(SecretCodeServer):
         viewer = self.find_viewer(request)
         if viewer is None or not is_same_code(read_code(request), self._service.classroom.join_code):
             raise web.HTTPForbidden
-        match await _read_json(request):
+        match await read_json(request):
             case {"name": str(name)}:
                 pass
             case _:
@@ -278,7 +262,7 @@ class ClassServer(SecretCodeServer):
 
     async def _join_from_machine(self, request: web.Request) -> web.StreamResponse:
         """Give a place on this machine to a participant whom the first machine forwards."""
-        match await _read_json(request):
+        match await read_json(request):
             case {"name": str(name)}:
                 return web.json_response({"answer": to_json(await self._service.join(name))})
             case _:
@@ -426,7 +410,7 @@ class ClassServer(SecretCodeServer):
             return await self._service.run_command(command)
 
         try:
-            return web.json_response({"answer": await answer_command(run, await _read_json(request))})
+            return web.json_response({"answer": await answer_command(run, await read_json(request))})
         except ValueError as error:
             raise web.HTTPBadRequest from error
 
@@ -446,16 +430,6 @@ def _html(request: web.Request, page: bytes) -> web.Response:
     headers = {"Content-Security-Policy": "; ".join(f"{name} {value}" for name, value in policy.items())}
     body = page.replace(_NONCE, nonce.encode())
     return web.Response(body=body, content_type="text/html", charset="utf-8", headers=headers)
-
-
-async def _read_json(request: web.Request) -> object:
-    """Return the request's JSON body; raises HTTPBadRequest."""
-    if request.content_type != "application/json":
-        raise web.HTTPBadRequest
-    try:
-        return json.loads(await request.text())
-    except (ValueError, RecursionError) as error:
-        raise web.HTTPBadRequest from error
 
 
 @cache

@@ -11,6 +11,7 @@ import contextlib
 import hashlib
 import hmac
 import ipaddress
+import json
 import logging
 import resource
 import secrets
@@ -173,6 +174,11 @@ class SecretCodeServer:
         """
         return False
 
+    @property
+    def viewer_cookie(self) -> str:
+        """The name of the cookie that identifies a browser."""
+        return COOKIE
+
     def find_source(self, request: web.Request) -> str:
         """Return the client's IP address."""
         return request.remote or ""
@@ -251,26 +257,30 @@ class SecretCodeServer:
 
     def find_viewer(self, request: web.Request) -> str | None:
         """Return the viewer's ID from the signed cookie that `remember_viewer` set; None without a valid one."""
-        cookie = request.cookies.get(COOKIE, "")
+        cookie = request.cookies.get(self.viewer_cookie, "")
         name = cookie[:32]
-        return name if hmac.compare_digest(cookie.encode(errors="replace"), self._sign(name).encode()) else None
+        return name if is_same_code(cookie, self._sign(name)) else None
 
     def remember_viewer(self, request: web.Request, response: web.StreamResponse) -> None:
         """Give the browser a signed cookie with a random viewer ID, unless it has one."""
         if self.find_viewer(request) is None:
-            response.set_cookie(
-                COOKIE,
-                self._sign(secrets.token_hex(16)),
-                httponly=True,
-                samesite="Strict",
-                path="/",
-                secure=request.scheme == "https",
-            )
+            viewer = self._sign(secrets.token_hex(16))
+            response.set_cookie(self.viewer_cookie, viewer, httponly=True, samesite="Strict", secure=request.secure)
 
 
 def read_code(request: web.Request) -> str:
     """Return the first segment of the URL path in lower case, which is the code in a valid URL."""
     return request.path.removeprefix("/").partition("/")[0].lower()
+
+
+async def read_json(request: web.Request) -> object:
+    """Return the request's JSON body; raises HTTPBadRequest."""
+    if request.content_type != "application/json":
+        raise web.HTTPBadRequest
+    try:
+        return json.loads(await request.text())
+    except (ValueError, RecursionError) as error:
+        raise web.HTTPBadRequest from error
 
 
 def is_same_code(given: str, code: str) -> bool:

@@ -23,6 +23,7 @@ from pghalab.presenter.audience.secret_code_server import (
     SecretCodeServer,
     is_same_code,
     is_same_origin,
+    read_json,
 )
 
 _log = logging.getLogger(__name__)
@@ -186,11 +187,7 @@ class PageServer(SecretCodeServer):
         if now - self._answered.get(viewer, -MIN_ANSWER_INTERVAL_SECONDS) < MIN_ANSWER_INTERVAL_SECONDS:
             raise web.HTTPTooManyRequests
         self._answered[viewer] = now
-        try:
-            message = json.loads(await request.text())
-        except (ValueError, RecursionError) as error:
-            raise web.HTTPBadRequest from error
-        match message:
+        match await read_json(request):
             case {"step": str(step), "answer": given}:
                 if not self._ballot.step or step != self._ballot.step:
                     raise web.HTTPConflict
