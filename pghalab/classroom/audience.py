@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from pghalab.classroom.status.messages import ParticipantAnswer, ParticipantStatus
 from pghalab.codec import from_json, to_json
+from pghalab.lab.background import run_in_background
 from pghalab.lab.host.json_lines import JsonLines, keep_connected
 from pghalab.presenter.audience.entries import PageEntry
 from pghalab.presenter.audience.feed import NAME, Estimates, Votes
@@ -45,20 +45,17 @@ class ClassAudience:
 
     async def _follow(self, console: JsonLines) -> None:
         console.send({"iam": NAME})
-        report = asyncio.ensure_future(self._report(console))
         try:
-            async for message in console:
-                before = self._open_question
-                self._receive(message)
-                if self._open_question is not before:
-                    await self._on_question(self._open_question.step if self._open_question is not None else "")
+            async with run_in_background(self._report(console)):
+                async for message in console:
+                    before = self._open_question
+                    self._receive(message)
+                    if self._open_question is not before:
+                        await self._on_question(self._open_question.step if self._open_question is not None else "")
         finally:
             if self._open_question is not None:
                 self._open_question = None
                 await self._on_question("")
-            report.cancel()
-            with suppress(asyncio.CancelledError):
-                await report
 
     def _receive(self, message: Any) -> None:
         match message:

@@ -10,13 +10,13 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal, TypeVar
 
 from pghalab.classroom.board import Board
 from pghalab.codec import from_json, to_json
+from pghalab.lab.background import run_in_background
 from pghalab.lab.host.json_lines import JsonLines, keep_connected, serve_clients
 from pghalab.lab.types import LabError
 
@@ -194,16 +194,6 @@ def _server_error() -> LabError:
 
 async def read_board(folder: Path) -> Board | None:
     """Return the current board; None if the server is not running."""
-    boards: asyncio.Future[Board | None] = asyncio.get_running_loop().create_future()
-
-    def receive(board: Board | None) -> None:
-        if not boards.done():
-            boards.set_result(board)
-
-    reading = asyncio.ensure_future(BoardClient(folder, receive).run())
-    try:
-        return await boards
-    finally:
-        reading.cancel()
-        with suppress(asyncio.CancelledError):
-            await reading
+    boards: asyncio.Queue[Board | None] = asyncio.Queue()
+    async with run_in_background(BoardClient(folder, boards.put_nowait).run()):
+        return await boards.get()

@@ -15,6 +15,7 @@ from pathlib import Path
 from pghalab.classroom.board import Board
 from pghalab.classroom.board_server import BoardClient, BoardCommand, read_board
 from pghalab.classroom.store import class_folder
+from pghalab.lab.background import run_in_background
 from pghalab.lab.host.paths import create_folder
 from pghalab.lab.types import LabError
 
@@ -93,13 +94,9 @@ async def send_command(command: BoardCommand) -> str:
     """Run a command of the instructor, and return the answer; raises LabError if the server is not running."""
     connected = asyncio.Event()
     client = BoardClient(class_folder(), lambda _: connected.set())
-    following = asyncio.ensure_future(client.run())
-    try:
+    async with run_in_background(client.run()):
         await connected.wait()
         return await client.do(command)
-    finally:
-        following.cancel()
-        await asyncio.gather(following, return_exceptions=True)
 
 
 async def end_server() -> None:

@@ -9,6 +9,7 @@ from contextlib import AbstractAsyncContextManager
 
 from pghalab.course.running.runner import Runner
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders
+from pghalab.lab.background import run_in_background
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError, Node, ProgressLine, ReportLine, StallReason
 from pghalab.oncall.attempt import NightAttempt
@@ -104,20 +105,17 @@ class NightSession:
     async def _run_shell_until_bedtime(self, runner: Runner) -> None:
         """Keep the shell open until the player goes to bed."""
         self._in_bed.clear()
-        async with asyncio.TaskGroup() as group:
-            tasks = []
-            if self.shell is None:
-                node = runner.lab.nodes[runner.fill_target(self.attempt.night.begin, {}).node]
-                await self._read_files(node)
-                self.shell = NightShell(node, self.attempt.commands)
-                self.solution = _describe_solution(runner, self.attempt)
-                tasks.append(group.create_task(self._fill_solution(runner)))
-            else:
-                self.shell.reopen()
-            tasks.append(group.create_task(self.shell.run()))
+        background = []
+        if self.shell is None:
+            node = runner.lab.nodes[runner.fill_target(self.attempt.night.begin, {}).node]
+            await self._read_files(node)
+            self.shell = NightShell(node, self.attempt.commands)
+            self.solution = _describe_solution(runner, self.attempt)
+            background.append(self._fill_solution(runner))
+        else:
+            self.shell.reopen()
+        async with run_in_background(*background, self.shell.run()):
             await self._in_bed.wait()
-            for task in tasks:
-                task.cancel()
 
     async def _read_files(self, node: Node) -> None:
         for name in FILES:

@@ -5,12 +5,12 @@ A request is, for example, a move, a change of Patroni's settings, or a repair.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
 from functools import partial
 from typing import Literal
 
+from pghalab.lab.background import run_in_background
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import ProgressLine, ReportLine, StallReason, report_nothing
 from pghalab.play.jobs import JobQueue
@@ -57,16 +57,11 @@ class PlaySession:
         self.progress = ProgressLine("", 1, 1, "opening the shop")
         self.playground = Playground(lab, partial(PLAY.restore, lab, report_nothing))
         self.jobs = JobQueue(self.playground)
-        try:
-            async with asyncio.TaskGroup() as group:
-                group.create_task(self.playground.watch())
-                with explain_failed_start(PLAY.subject, PLAY.retry_advice):
-                    await self.playground.open_shop()
-                self.phase = "ready"
-                await self.jobs.run()
-        except ExceptionGroup as errors:
-            # The first error has cancelled the other task. The user gets its message only outside a group.
-            raise errors.exceptions[0] from None
+        async with run_in_background(self.playground.watch()):
+            with explain_failed_start(PLAY.subject, PLAY.retry_advice):
+                await self.playground.open_shop()
+            self.phase = "ready"
+            await self.jobs.run()
 
     def _note_progress(self, line: ReportLine) -> None:
         if isinstance(line, ProgressLine) and line.words:

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import TYPE_CHECKING, Any
@@ -21,6 +20,7 @@ from pghalab.codec import from_json, to_json
 from pghalab.course.models import Lesson, Step
 from pghalab.course.predictions import list_tested_questions
 from pghalab.course.steps import ReadStep, is_page
+from pghalab.lab.background import run_in_background
 from pghalab.lab.host.json_lines import JsonLines
 from pghalab.presenter.answers import describe_withheld_answer, list_untested_questions
 from pghalab.presenter.audience.download import HandoutOffer
@@ -159,23 +159,19 @@ class PageFeed:
             raise ValueError(f"{MAX_SERVERS} servers are connected already")
         self.update()
         self._servers[server] = ConnectedServer()
-        updates = asyncio.ensure_future(self._keep_updated())
-        updates.add_done_callback(lambda _: server.close())
         try:
-            server.send({"page": to_json(self._status)})
-            for step in tuple(self._entries):
-                server.send({"entry": to_json(self._entries[step])})
-                await server.drain()
-            if self._handout.lessons:
-                server.send({"handout": to_json(self._handout)})
-            async for message in server:
-                self._receive(self._servers[server], message)
+            async with run_in_background(self._keep_updated()):
+                server.send({"page": to_json(self._status)})
+                for step in tuple(self._entries):
+                    server.send({"entry": to_json(self._entries[step])})
+                    await server.drain()
+                if self._handout.lessons:
+                    server.send({"handout": to_json(self._handout)})
+                async for message in server:
+                    self._receive(self._servers[server], message)
         finally:
-            updates.cancel()
             self._servers.pop(server, None)
             self._update_audience()
-            with suppress(asyncio.CancelledError):
-                await updates
 
     async def _keep_updated(self) -> None:
         while True:

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from pghalab.codec import from_json, to_json
+from pghalab.lab.background import run_in_background
 from pghalab.lab.host.json_lines import JsonLines, keep_connected
 from pghalab.presenter.audience.download import HandoutOffer
 from pghalab.presenter.audience.entries import PageEntry
@@ -36,12 +37,11 @@ class FeedClient:
     async def _follow(self, console: JsonLines) -> None:
         console.send({"iam": NAME})
         console.send({"address": self._address})
-        report = asyncio.ensure_future(self._report(console))
         try:
-            async for message in console:
-                self._receive(message)
+            async with run_in_background(self._report(console)):
+                async for message in console:
+                    self._receive(message)
         finally:
-            report.cancel()
             self._page.disconnect()
             self.ballot.set_question("", None)
 
