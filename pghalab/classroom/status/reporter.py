@@ -22,7 +22,7 @@ from pghalab.cluster.health import Health, judge_health
 from pghalab.codec import from_json, to_json
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import list_required_commands
-from pghalab.course.steps import EstimateStep, QuestionStep
+from pghalab.course.steps import QuestionStep
 from pghalab.lab.host.json_lines import JsonLines
 from pghalab.lab.types import LabError
 from pghalab.presenter.class_durations import plan_class_times
@@ -67,10 +67,6 @@ class StatusReporter:
         self._step = ""
         self._planned: Mapping[str, float] = {}
         """Planned seconds of each step of one lesson."""
-        self._answers: dict[str, ParticipantAnswer] = {}
-        self._all_answers_read = False
-        self._presented: set[str] = set()
-        """The questions that the instructor has presented since the answers were last read."""
         self._opened_lessons: list[str] = []
         """The ids of the lessons opened so far.
 
@@ -172,7 +168,6 @@ class StatusReporter:
             case {"helped": True}:
                 self.end_help()
             case {"question": str(step)}:
-                self._presented.add(step)
                 self._session.progress_actions.set_presented_question(step)
             case _:
                 raise ValueError("unexpected message from the server of the class")
@@ -269,7 +264,7 @@ class StatusReporter:
             headline=headline,
             health=health,
             help_since=self.help_since,
-            answers=self._read_answers(lesson),
+            answers=self._read_answers(),
             in_drill=state.is_disrupted,
             undone=self._incomplete_steps,
             goals=self._work.list_goals(step.id),
@@ -308,33 +303,15 @@ class StatusReporter:
             self._planned = {step: float(round(seconds)) for step, seconds in plan_class_times(lesson).items()}
         return self._planned
 
-    def _read_answers(self, lesson: Lesson) -> tuple[ParticipantAnswer, ...]:
-        """Return all answers.
-
-        Since the last call, only those in the open lesson and to the instructor's questions can have changed.
-        """
+    def _read_answers(self) -> tuple[ParticipantAnswer, ...]:
+        """Return all answers. The first choice counts, because many learners then choose until they are right."""
         state = self._session.state
-        if state.backend is None:
-            return ()
-        presented = map(state.course.lesson_of, filter(state.course.find_step, self._presented))
-        lessons = (lesson, *presented) if self._all_answers_read else state.course.lessons
-        self._all_answers_read = True
-        self._presented = {state.presented_question}
-        for lesson in lessons:
+        answers = []
+        for lesson in state.course.lessons:
             outcomes = {outcome.step: outcome for outcome in state.estimate_outcomes(lesson)}
             for step in lesson.steps:
-                answer = self._read_choice(step)
-                if isinstance(step.kind, EstimateStep):
-                    outcome = outcomes[step.id]
-                    answer = ParticipantAnswer(step.id, estimate=outcome.estimate, measured=outcome.measured)
-                if answer != ParticipantAnswer(step.id):
-                    self._answers[step.id] = answer
-                else:
-                    self._answers.pop(step.id, None)
-        return tuple(self._answers[step.id] for step in state.course.steps if step.id in self._answers)
-
-    def _read_choice(self, step: Step) -> ParticipantAnswer:
-        """Return the first answer to a question: many learners then choose until they are right."""
-        if not isinstance(step.kind, QuestionStep):
-            return ParticipantAnswer(step.id)
-        return ParticipantAnswer(step.id, self._session.state.get_record(step.id).first_choice)
+                if isinstance(step.kind, QuestionStep):
+                    answers.append(ParticipantAnswer(step.id, state.get_record(step.id).first_choice))
+                elif (outcome := outcomes.get(step.id)) is not None:
+                    answers.append(ParticipantAnswer(step.id, estimate=outcome.estimate, measured=outcome.measured))
+        return tuple(answer for answer in answers if answer != ParticipantAnswer(answer.step))
