@@ -11,6 +11,7 @@ from pghalab.classroom.consoles.console_process import build_environment
 from pghalab.lab.host.paths import log_file, state_root
 from tests.support.paths import ROOT
 from tests.support.terminal.program import Terminal
+from tests.support.web import recorded_participant
 
 APP = (sys.executable, str(ROOT / "tests/support/fake_lab/failing_app.py"))
 ENV = {"PYTHONPATH": str(ROOT)}
@@ -84,7 +85,7 @@ def test_console_reports_its_crash():
 
 
 def test_console_of_a_class_survives_noise_and_reports_a_crash():
-    argv = [sys.executable, "-m", "pghalab.classroom.participant", "class-a1", "--recorded"]
+    argv = [*recorded_participant.COMMAND, "class-a1"]
     env = build_environment({**ENV, "PGHALAB_STATE_DIR": str(state_root())}, (80, 24))
     with subprocess.Popen(argv, env=env, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, bufsize=0) as process:
         for kind, payload in ((b"D", NOISE), (b"M", b"not JSON")):

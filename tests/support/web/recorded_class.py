@@ -9,6 +9,7 @@ from pghalab.classroom.consoles.console_process import ConsoleProcess
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.web_server import ClassServer
 from pghalab.presenter.audience.address import open_socket
+from tests.support.web.recorded_participant import COMMAND
 
 JOIN = "jjjjjjjj"
 BOARD = "bbbbbbbb"
@@ -17,7 +18,7 @@ BOARD = "bbbbbbbb"
 class RecordedClass:
     """The service of a class with a few places."""
 
-    def __init__(self, places=2, command=(sys.executable, "-m", "pghalab.classroom.participant", "--recorded")):
+    def __init__(self, places=2, command=COMMAND):
         self.consoles = ParticipantConsoles(lambda lab: ConsoleProcess(lab, (*command, lab)))
         participants = tuple(Participant(n, f"class-a{n}", f"pppppp{n}{n}") for n in range(2, 2 + places))
         self.classroom = Classroom(participants, "", 0, "127.0.0.1", JOIN, BOARD)
