@@ -11,8 +11,7 @@ from pghalab.commands.parser import CommandParser, choose_scratch_lab
 from pghalab.course.parsing.discovery import LESSONS_FOLDER, use_course
 from pghalab.course.running.junit import write_report
 from pghalab.drill.display import DrillDisplay
-from pghalab.drill.drill import run_drill
-from pghalab.drill.lab import DRILL
+from pghalab.drill.drill import DRILL, run_drill
 from pghalab.drill.models import DrillResult, Limits, Plan, Probe
 from pghalab.drill.output_file import OutputFile
 from pghalab.drill.probe import check_url

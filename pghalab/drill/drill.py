@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import Protocol
 
 from pghalab.drill.cluster import DrillCluster
 from pghalab.drill.commits import CommitLog
 from pghalab.drill.database import create_database, load_schema
+from pghalab.drill.display import DrillDisplay
 from pghalab.drill.models import DrillResult, Outcome, Plan, Program
 from pghalab.drill.packet_filter import allow_address
 from pghalab.drill.proxies import start_proxies, wait_for_haproxy
@@ -22,22 +22,17 @@ from pghalab.drill.trial import Trial
 from pghalab.failures import FAILURES
 from pghalab.lab.background import run_in_background
 from pghalab.lab.local_lab import LocalLab
+from pghalab.session.lab_owner import LabOwner
+from pghalab.session.scratch_lab import ScratchLab
 
+DRILL = ScratchLab(
+    LabOwner("drill", "a drill", subnet="192.168.91"),
+    subject="the drill",
+    retry_advice="Your program was not tested. Start the drill again.",
+)
+"""The disposable lab of a drill. Its data is replaced at every start."""
 DEFAULT_PATCH = {"synchronous_mode": True}
 """Applied if the user gives no settings, so that a lost commit is never the fault of the lab's own settings."""
-
-
-class Display(Protocol):
-    """Shows a drill while it runs."""
-
-    def show_activity(self, text: str) -> None:
-        """Show what the drill does between two trials."""
-
-    def show_trial(self, trial: Trial) -> None:
-        """Show a trial live until it ends."""
-
-    def show_outcome(self, outcome: Outcome) -> None:
-        """Show that a trial has ended."""
 
 
 async def run_drill(
@@ -45,7 +40,7 @@ async def run_drill(
     plan: Plan,
     program: Program | None,
     settings: PatroniSettings | None,
-    display: Display,
+    display: DrillDisplay,
     on_result: Callable[[DrillResult], object] = lambda _: None,
 ) -> DrillResult:
     """Try each failure that the user has chosen, on a lab with a new, healthy cluster; raises LabError.
@@ -98,7 +93,7 @@ async def run_drill(
     return result
 
 
-async def _prepare_program(context: DrillContext, program: Program, display: Display) -> None:
+async def _prepare_program(context: DrillContext, program: Program, display: DrillDisplay) -> None:
     if context.plan.setup:
         display.show_activity("Running the setup")
         await run_setup(context, program)
@@ -108,7 +103,7 @@ async def _prepare_program(context: DrillContext, program: Program, display: Dis
 
 
 async def _repair_cluster(
-    context: DrillContext, display: Display, earlier: Sequence[Outcome], *, synchronous: bool
+    context: DrillContext, display: DrillDisplay, earlier: Sequence[Outcome], *, synchronous: bool
 ) -> None:
     """Undo the last failure, and wait until the lab's first PostgreSQL node is the leader again."""
     cluster = context.cluster

@@ -177,10 +177,7 @@ def _explain_row(outcome: Outcome, result: DrillResult, earlier: Sequence[Outcom
             return [*lines, f"  The remedies are the same as for {other.label}."]
     width = max(len(setup) for setup, _ in cause.remedies) + 2
     for setup, remedy in cause.remedies:
-        if width <= WIDTH // 3:
-            lines += _wrap(remedy, f"  {setup + ':':{width}}", " " * (width + 2))
-        else:
-            lines += _wrap(f"{setup}: {remedy}", "  ", "    ")
+        lines += _wrap(remedy, f"  {setup + ':':{width}}", " " * (width + 2))
     return lines
 
 

@@ -12,7 +12,7 @@ from pghalab import cli
 from pghalab.commands.course import TEST_OWNER
 from pghalab.commands.lab_context import open_lab
 from pghalab.commands.try_lesson import TRY_OWNER
-from pghalab.drill.lab import DRILL
+from pghalab.drill.drill import DRILL
 from pghalab.lab.deploy import planning
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import LAB_LABEL

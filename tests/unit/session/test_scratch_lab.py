@@ -2,7 +2,7 @@
 
 import pytest
 
-from pghalab.drill.lab import DRILL
+from pghalab.drill.drill import DRILL
 from pghalab.lab.types import CommandOutput, LabError, report_nothing
 from tests.support.fake_lab.lab import FakeLab
 
