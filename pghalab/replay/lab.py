@@ -9,7 +9,7 @@ import asyncio
 import time
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Literal, NoReturn
+from typing import Any, NoReturn
 
 from pghalab.cluster.models import Publish
 from pghalab.course.recording import CourseRecording
@@ -80,16 +80,8 @@ class RecordedNode:
         self.address = address
         self.speed = SpeedMeter()
         self._position = position
-
-    @property
-    def link(self) -> LinkState:
-        """The state of the SSH connection, which is always `up`."""
-        return "up"
-
-    @property
-    def link_reason(self) -> str:
-        """Why the SSH connection is down; always empty."""
-        return ""
+        self.link: LinkState = "up"
+        self.link_reason = ""
 
     async def run(
         self, command: str, *, user: User = "root", timeout: float = 30.0, stdin: str | None = None
@@ -132,6 +124,15 @@ class RecordedLab:
             nodes=head.nodes,
             auth_method=names.auth_method,
         )
+        self.name = REPLAY_LAB
+        self.prefix = self.settings.prefix
+        self.subnet = self.settings.subnet
+        self.network = self.settings.network
+        self.auth_method = self.settings.auth_method
+        self.password = ""
+        """Empty: recordings contain no passwords."""
+        self.speed = SpeedMeter()
+        """It never reports a slow machine."""
         self.nodes: Mapping[str, RecordedNode] = {
             name: RecordedNode(position, name, address) for name, address in self.settings.addresses.items()
         }
@@ -141,41 +142,6 @@ class RecordedLab:
         self.no_engine: LabError | None = None
         self._versions = head.versions.image
         self._on_close = on_close
-
-    @property
-    def name(self) -> str:
-        """The lab name under which a recording is shown."""
-        return REPLAY_LAB
-
-    @property
-    def prefix(self) -> str:
-        """The prefix of the node names."""
-        return self.settings.prefix
-
-    @property
-    def subnet(self) -> str:
-        """The first three octets of the addresses."""
-        return self.settings.subnet
-
-    @property
-    def network(self) -> str:
-        """The name of the nodes' network."""
-        return self.settings.network
-
-    @property
-    def auth_method(self) -> Literal["scram-sha-256", "md5"]:
-        """The password authentication method."""
-        return self.settings.auth_method
-
-    @property
-    def password(self) -> str:
-        """Empty: recordings contain no passwords."""
-        return ""
-
-    @property
-    def speed(self) -> SpeedMeter:
-        """A stub for the meter of the nodes' CPU contention. It never reports a slow machine."""
-        return SpeedMeter()
 
     async def containers(self) -> Sequence[Container]:
         """Return no containers."""
