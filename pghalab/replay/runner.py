@@ -6,7 +6,6 @@ shows.
 
 from __future__ import annotations
 
-import asyncio
 import tempfile
 from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import aclosing
@@ -42,7 +41,7 @@ from pghalab.course.steps import CommandTarget
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.types import CommandResult, Output, ReportText, User
 from pghalab.replay.lab import PlaybackPosition, RecordedLab, RecordedMonitor, recording_error
-from pghalab.replay.shell import MAX_SECONDS, split_output
+from pghalab.replay.shell import play_output
 from pghalab.session.backend import Backend, Connect
 from pghalab.suggested_commands import REPLAY_LAB
 
@@ -235,16 +234,11 @@ class RecordedRunner(Runner):
         step = execution.step.id
         self.position.move(played.at)
         if played.command:
-            wait = min(played.seconds, MAX_SECONDS)
             with self.journal.log(step) as log:
                 yield execution.report(CommandStarted(step, played.node, played.user, played.command, log.path))
-                parts = split_output(played.output)
-                for number, piece in enumerate(parts, 1):
-                    await asyncio.sleep(wait / (len(parts) + 1))
-                    self.position.move(played.at + played.seconds * number / (len(parts) + 1))
+                async for piece in play_output(self.position, played):
                     log.write(piece)
                     yield OutputPrinted(step, Output("stdout", piece))
-                await asyncio.sleep(wait / (len(parts) + 1))
             self.position.move(played.at + played.seconds)
             yield execution.report(CommandEnded(step, played.result or CommandResult("exited", 0, played.seconds)))
         self.position.move(played.ended)

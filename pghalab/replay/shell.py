@@ -7,7 +7,7 @@ import base64
 import math
 import re
 import secrets
-from collections.abc import Iterable
+from collections.abc import AsyncGenerator, Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
 from pghalab.course.run import Run
@@ -29,11 +29,17 @@ _KEY = re.compile(
 )
 
 
-def split_output(output: str) -> list[str]:
-    """Split an output into a few pieces of whole lines."""
-    lines = [f"{line}\n" for line in output.split("\n")] if output else []
+async def play_output(position: PlaybackPosition, played: Run) -> AsyncGenerator[str, None]:
+    """Yield a run's output in a few pieces of whole lines, with pauses, and move the position through the run."""
+    lines = [f"{line}\n" for line in played.output.split("\n")] if played.output else []
     size = max(1, math.ceil(len(lines) / MAX_PIECES))
-    return ["".join(lines[at : at + size]) for at in range(0, len(lines), size)]
+    pieces = ["".join(lines[at : at + size]) for at in range(0, len(lines), size)]
+    pause = min(played.seconds, MAX_SECONDS) / (len(pieces) + 1)
+    for number, piece in enumerate(pieces, 1):
+        await asyncio.sleep(pause)
+        position.move(played.at + played.seconds * number / (len(pieces) + 1))
+        yield piece
+    await asyncio.sleep(pause)
 
 
 class _Shell(NamedTuple):
@@ -186,13 +192,8 @@ class RecordedTerminal:
         self._prompt()
 
     async def _play(self, played: Run) -> None:
-        parts = split_output(played.output)
-        wait = min(played.seconds, MAX_SECONDS)
-        for number, piece in enumerate(parts, 1):
-            await asyncio.sleep(wait / (len(parts) + 1))
-            self._position.move(played.at + played.seconds * number / (len(parts) + 1))
+        async for piece in play_output(self._position, played):
             self._print(piece.replace("\n", "\r\n"))
-        await asyncio.sleep(wait / (len(parts) + 1))
         self._position.move(played.ended)
 
     # Output

@@ -16,7 +16,6 @@ from pghalab.presenter.measurements import build_measurement
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.typing_simulator import TypingSpeed
-from pghalab.replay import runner as runner_module
 from pghalab.replay import shell as terminal_module
 from pghalab.replay.lab import PlaybackPosition
 from pghalab.replay.runner import RecordedRunner, recorded_backend
@@ -73,8 +72,7 @@ def recorded():
 @pytest.fixture
 async def seat(recorded, tmp_path, monkeypatch):
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path))
-    for module in (runner_module, terminal_module):
-        monkeypatch.setattr(module, "MAX_SECONDS", 0.0)
+    monkeypatch.setattr(terminal_module, "MAX_SECONDS", 0.0)
     async with seated(recorded) as made:
         yield made
 
@@ -295,7 +293,7 @@ async def test_played_command_can_be_interrupted(seat, monkeypatch):
 
 async def test_step_with_an_earlier_id_is_played(tmp_path, monkeypatch):
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path))
-    monkeypatch.setattr(runner_module, "MAX_SECONDS", 0.0)
+    monkeypatch.setattr(terminal_module, "MAX_SECONDS", 0.0)
     async with seated(read_recording(RECORDINGS / "release-1" / "course.gz")) as seat:
         assert (await seat.run("replicas-pgha3")).outcome == "done"
         assert "patroni" in seat.session.task_runner.runs["replicas-pgha3"].command
