@@ -21,12 +21,11 @@ from pghalab.course.failures import MeasuredFailure, describe_unmeasured
 from pghalab.course.models import Course, Lesson
 from pghalab.course.progress.answered_questions import list_answered_questions
 from pghalab.course.progress.course_progress import (
-    Summary,
     count_done,
+    count_remaining_pages,
     find_open_step,
     list_lessons,
     next_step,
-    summary,
 )
 from pghalab.course.progress.exercises import LABELS, count_solved, list_solved
 from pghalab.course.progress.progress import Progress
@@ -36,7 +35,6 @@ from pghalab.screens.base import ConsoleScreen, on_session_event
 from pghalab.session.events import RunFinished, StatesChanged, TaskStarted
 from pghalab.session.home.home_menu import ListedNight
 from pghalab.session.state import SessionState
-from pghalab.text import format_count
 from pghalab.theme import ACCENT, OK, QUIET, WARN, state_symbol
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.key_links import link_keys
@@ -96,7 +94,6 @@ class CourseEndScreen(ConsoleScreen):
             yield Static(Content.styled("What you predicted", "bold"), classes="part predicted")
             yield Static("", id="predicted", classes="predicted")
             yield Static("", id="failures", classes="part")
-            yield Static("", id="measured", classes="part")
             if self.console.policy.is_users_machine and self._route is None:
                 yield Static(_describe_nights(read_results()), classes="part")
             if course.definition.sheet and self.console.policy.is_users_machine:
@@ -163,15 +160,14 @@ class CourseEndScreen(ConsoleScreen):
         part.display = text is not None
         part.update(text or "")
 
-    def _show_lessons(self, course: Course, course_summary: Summary) -> None:
+    def _show_lessons(self, course: Course) -> None:
         """Show which lessons are finished, and the on-call exercise or the lesson that follows the route."""
         state = self.console.session.state
         route = self._route
         is_finished = self._has_finished_route
         if route is None:
             head = "The end of the course"
-            listed = list_lessons(course, state.steps, state.route)
-            lessons = _describe_lessons(course, course_summary, listed, _describe_remaining_work(state))
+            lessons = _describe_lessons(state)
         else:
             head = f"{'You have finished' if is_finished else 'The end of'} the route “{route.title}”"
             lessons = _describe_route(state, course.find_route(state.route), is_finished=is_finished)
@@ -216,8 +212,7 @@ class CourseEndScreen(ConsoleScreen):
     @on_session_event(StatesChanged, TaskStarted, RunFinished)
     def _show(self) -> None:
         state = self.console.session.state
-        course_summary = summary(state.course, state.steps, state.cluster.events, state.skipped)
-        self._show_lessons(state.course, course_summary)
+        self._show_lessons(state.course)
         if state.backend is not None:
             self._show_exercises_and_answers(state.course, state.backend.runner.progress)
         outcomes = [outcome for lesson in state.course.lessons for outcome in state.estimate_outcomes(lesson)]
@@ -225,7 +220,6 @@ class CourseEndScreen(ConsoleScreen):
         self.query(".predicted").set(display=bool(given))
         self.query_one("#predicted", Static).update(format_predictions(given, state.text))
         self._show_part("failures", _describe_failures(state.failures))
-        self._show_part("measured", _describe_measurements(course_summary))
 
     def action_night(self) -> None:
         """Start the route's on-call exercise, after confirmation."""
@@ -286,15 +280,15 @@ def _describe_answers(answered: Sequence[str], total: int) -> Content | None:
     return Content("\n").join(lines)
 
 
-def _describe_lessons(course: Course, course_summary: Summary, listed: Sequence[Lesson], rest: str) -> Content:
+def _describe_lessons(state: SessionState) -> Content:
     """Return how many of the listed lessons are done in each part of the course, and how many steps are left."""
     lines = [Content.styled("Your lessons", "bold")]
-    lesson_states = {lesson.id: state for lesson, state, _ in course_summary.lessons}
-    for heading, part_lessons in course.parts:
+    listed = list_lessons(state.course, state.steps, state.route)
+    for heading, part_lessons in state.course.parts:
         lessons = [lesson for lesson in part_lessons if lesson in listed]
         if not lessons:
             continue
-        done = sum(lesson_states[lesson.id] == "done" for lesson in lessons)
+        done = count_done(lessons, state.steps, state.skipped)
         if done == len(lessons):
             sign, style = state_symbol("done")
         elif done:
@@ -303,9 +297,9 @@ def _describe_lessons(course: Course, course_summary: Summary, listed: Sequence[
             sign, style = state_symbol("todo")
         text = f"{heading}: {done} of {len(lessons)} lessons" if heading else f"{done} of {len(lessons)} lessons"
         lines.append(Content.assemble((f"  {sign} ", style), plain(text)))
-    if left := course_summary.left:
+    if left := count_remaining_pages(state.course, state.steps):
         count = "One step is" if left == 1 else f"{left} steps are"
-        lines.append(Content.styled(f"  {count} left. {rest}", QUIET))
+        lines.append(Content.styled(f"  {count} left. {_describe_remaining_work(state)}", QUIET))
     return Content("\n").join(lines)
 
 
@@ -321,27 +315,6 @@ def _describe_failures(failures: Sequence[MeasuredFailure]) -> Content | None:
     if unmeasured := describe_unmeasured(failures):
         lines.append(plain(f"  {unmeasured}", QUIET))
     return Content("\n").join([Content.styled("What each failure cost", "bold"), *lines])
-
-
-def _describe_measurements(summary: Summary) -> Content:
-    lines = [Content.styled("What this console measured on your cluster", "bold")]
-    if summary.leaders:
-        lines.append(Content(f"  A leader was elected {format_count(summary.leaders, 'time')}."))
-    if summary.gaps:
-        lines.append(Content(f"  {describe_outages(summary.gaps)}"))
-        note = "  Measured about once a second. The lessons' writer has the exact times."
-        lines.append(Content.styled(note, QUIET))
-    if len(lines) == 1:
-        lines.append(Content.styled("  No write outage so far.", QUIET))
-    return Content("\n").join(lines)
-
-
-def describe_outages(gaps: Sequence[float]) -> str:
-    """Return the number of write outages and their lengths, from the seconds of each."""
-    shortest, longest = (f"about {gap:.0f} s" if gap >= 1 else "less than a second" for gap in (min(gaps), max(gaps)))
-    if len(gaps) == 1:
-        return f"One write outage, which lasted {longest}."
-    return f"{len(gaps)} write outages: the shortest lasted {shortest}, the longest {longest}."
 
 
 def _describe_nights(results: Mapping[str, NightResult]) -> Content:

@@ -1,12 +1,10 @@
-"""The state of each lesson, the next step, and a summary of the course."""
+"""The state of each lesson, the next step, and the pages that are left."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Container, Iterable, Mapping
-from dataclasses import dataclass
 from itertools import dropwhile
 
-from pghalab.cluster.models import ClusterEvent
 from pghalab.course.models import Course, Lesson, Step, StepState
 from pghalab.course.steps import ActionStep
 from pghalab.text import format_ordinal
@@ -132,42 +130,11 @@ def next_step(
     return next((place for place in [*places[start:], *places[:start]] if is_open(place[1])), None)
 
 
-@dataclass(frozen=True, slots=True)
-class Summary:
-    """The progress in the course, with the outages and leader changes that its cluster went through."""
-
-    lessons: tuple[tuple[Lesson, str, str], ...]
-    """Each lesson with its state and label."""
-    left: int
-    """The number of required pages that are not done."""
-    gaps: tuple[float, ...]
-    """Seconds of each write outage, as the monitor saw it."""
-    leaders: int
-    """The number of leader changes."""
-
-
-def summary(course: Course, states: States, events: Iterable[ClusterEvent], skipped: Container[str] = ()) -> Summary:
-    """Summarise the course, given the cluster's events, oldest first."""
-    lessons = tuple((lesson, *lesson_state(lesson, states, skipped)) for lesson in course.lessons)
-    left = sum(
+def count_remaining_pages(course: Course, states: States) -> int:
+    """Return the number of required pages that are not done."""
+    return sum(
         states.get(step.id) != "done"
         for lesson in course.lessons
         for step in lesson.pages
         if not lesson.optional and not step.optional
     )
-    all_events = list(events)
-    leader_changes = sum(event.kind == "leader" and event.good for event in all_events)
-    return Summary(lessons, left, gaps=tuple(_measure_outages(all_events)), leaders=leader_changes)
-
-
-def _measure_outages(events: Iterable[ClusterEvent]) -> Iterable[float]:
-    since: float | None = None
-    for event in events:
-        if event.kind != "writes":
-            continue
-        if not event.good:
-            if since is None:
-                since = event.at
-        elif since is not None:
-            yield max(0.0, event.at - since)
-            since = None

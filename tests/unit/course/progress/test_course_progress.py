@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from pghalab.cluster.models import ClusterEvent
 from pghalab.course.models import StepState
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.progress.course_progress import describe_lesson_position, lesson_state, next_step, summary
+from pghalab.course.progress.course_progress import (
+    count_remaining_pages,
+    describe_lesson_position,
+    lesson_state,
+    next_step,
+)
 from tests.support.course.shipped import shipped_course
 from tests.support.ui.console import COURSE
 
@@ -83,20 +87,6 @@ def test_state_of_a_lesson():
     assert lesson_state(lesson, {}) == ("unseen", "…")
 
 
-def test_write_outage_lasts_until_another_server_accepts_writes():
-    events = [
-        ClusterEvent(10.0, "leader", "pgha1 leads", True),
-        ClusterEvent(10.5, "writes", "pgha1 accepts writes", True),
-        ClusterEvent(20.0, "writes", "pgha1 no longer accepts writes: read-only", False),
-        ClusterEvent(21.0, "writes", "pgha1 no longer accepts writes: stopped", False),
-        ClusterEvent(23.5, "writes", "pgha2 accepts writes", True),
-        ClusterEvent(24.0, "leader", "pgha2 leads", True),
-        ClusterEvent(30.0, "writes", "pgha2 no longer accepts writes: stopped", False),
-    ]
-    found = summary(shipped_course(), {}, events)
-    assert found.gaps == (3.5,) and found.leaders == 2
-
-
 def test_skipped_steps_count_as_skipped():
     course = shipped_course()
     optional = next(lesson for lesson in course.lessons if lesson.optional)
@@ -104,7 +94,7 @@ def test_skipped_steps_count_as_skipped():
     states: dict[str, StepState] = dict.fromkeys(ids, "todo")
 
     def words(skipped):
-        return next(words for lesson, _, words in summary(course, states, [], skipped).lessons if lesson is optional)
+        return lesson_state(optional, states, skipped)[1]
 
     assert words(ids) == "skipped"
     states |= dict.fromkeys(ids[1:], "done")
@@ -117,10 +107,10 @@ def test_only_required_steps_are_left():
         step.id for lesson in course.lessons if not lesson.optional for step in lesson.steps if not step.optional
     ]
     pages = {page.id for lesson in course.lessons for page in lesson.pages}
-    assert summary(course, {}, []).left == len(pages.intersection(required))
+    assert count_remaining_pages(course, {}) == len(pages.intersection(required))
     states: dict[str, StepState] = dict.fromkeys(required, "done")
-    assert summary(course, states, []).left == 0
-    assert {word for lesson, word, _ in summary(course, states, []).lessons if not lesson.optional} == {"done"}
+    assert count_remaining_pages(course, states) == 0
+    assert {lesson_state(lesson, states)[0] for lesson in course.lessons if not lesson.optional} == {"done"}
 
 
 @pytest.mark.parametrize(
