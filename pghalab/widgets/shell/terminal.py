@@ -241,7 +241,7 @@ class TerminalView(Widget, can_focus=True):
 
     def compose(self) -> ComposeResult:
         """Create the search line, which is hidden at first."""
-        yield SearchLine()
+        yield SearchLine(self)
 
     def on_mount(self) -> None:
         """Load the engine in the background."""
@@ -334,7 +334,8 @@ class TerminalView(Widget, can_focus=True):
     @property
     def available_size(self) -> tuple[int, int]:
         """The columns and rows that are available to the program."""
-        return _limit_size(*self.content_size)
+        width, height = self.content_size
+        return max(MIN_SIZE_CELLS, width), max(MIN_SIZE_CELLS, height)
 
     def on_resize(self) -> None:
         """Wrap the lines for the new width."""
@@ -415,7 +416,7 @@ class TerminalView(Widget, can_focus=True):
             case "shell.page-down":
                 self.scroll(page)
             case "shell.search":
-                self.search()
+                self.query_one(SearchLine).open()
             case "shell.copy":
                 self.copy()
             case _:
@@ -481,23 +482,3 @@ class TerminalView(Widget, can_focus=True):
         match = self.terminal.selection.find(needle, back=back)
         self.show()
         return match
-
-    def search(self) -> None:
-        """Open the search line."""
-        self.query_one(SearchLine).open()
-
-    def on_search_line_submitted(self, event: SearchLine.Submitted) -> None:
-        """Select the next match."""
-        event.stop()
-        event.line.show_count(*self.find(event.needle, back=event.back))
-
-    def on_search_line_ended(self, event: SearchLine.Ended) -> None:
-        """Close the search."""
-        event.stop()
-        if self.terminal is not None:
-            self.terminal.selection.end_search()
-        self.screen.set_focus(self)
-
-
-def _limit_size(width: int, height: int) -> tuple[int, int]:
-    return max(MIN_SIZE_CELLS, width), max(MIN_SIZE_CELLS, height)

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import time
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar
 
 from textual import events
@@ -15,7 +14,6 @@ from textual.binding import BindingType
 from textual.containers import Horizontal
 from textual.geometry import Offset
 from textual.keys import REPLACED_KEYS, key_to_character
-from textual.message import Message
 from textual.widgets import Input, Static
 
 from pghalab.terminal import TerminalEmulator
@@ -148,34 +146,23 @@ class MouseHandler:
             self._view.scroll(-WHEEL_LINES if up else WHEEL_LINES)
 
 
-class SearchInput(TextField):
-    """The input for the searched text."""
-
-
 class SearchLine(Horizontal):
     """Shows the searched text and the number of matches. Enter finds the next one, Escape closes the line."""
 
     DEFAULT_CSS = """
     SearchLine { dock: bottom; height: 1; display: none; background: $panel; }
-    SearchLine SearchInput { width: 1fr; padding: 0 1; background: $panel; }
+    SearchLine TextField { width: 1fr; padding: 0 1; background: $panel; }
     SearchLine Static { width: auto; padding: 0 1; color: $text-muted; }
     """
     BINDINGS: ClassVar[list[BindingType]] = bindings("search")
 
-    @dataclass
-    class Submitted(Message):
-        """The user wants the next match of `needle`: further up in the scrollback, or further down if `back` is set."""
-
-        line: SearchLine
-        needle: str
-        back: bool
-
-    class Ended(Message):
-        """The user closed the search."""
+    def __init__(self, view: TerminalView) -> None:
+        super().__init__()
+        self._view = view
 
     def compose(self) -> ComposeResult:
         """Create the input and the number of matches."""
-        yield SearchInput(placeholder="search upwards: Enter, ↑ ↓, Esc", max_length=MAX_NEEDLE_CHARACTERS, compact=True)
+        yield TextField(placeholder="search upwards: Enter, ↑ ↓, Esc", max_length=MAX_NEEDLE_CHARACTERS, compact=True)
         yield Static(markup=False)
 
     def open(self) -> None:
@@ -185,10 +172,6 @@ class SearchLine(Horizontal):
         search_input = self.query_one(Input)
         self.screen.set_focus(search_input)  # at once: the next key may be here already
         search_input.select_all()
-
-    def show_count(self, number: int, total: int) -> None:
-        """Show the number of the current match and of all matches."""
-        self.query_one(Static).update(f"{number} of {total}" if total else "not found")
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         """Find the next match."""
@@ -201,11 +184,14 @@ class SearchLine(Horizontal):
         self.query_one(Static).update("")
 
     def action_seek(self, back: bool) -> None:
-        """Find the next match."""
+        """Select the next match further up, or with `back` further down, and show its number."""
         if needle := self.query_one(Input).value:
-            self.post_message(self.Submitted(self, needle, back))
+            number, total = self._view.find(needle, back=back)
+            self.query_one(Static).update(f"{number} of {total}" if total else "not found")
 
     def action_end(self) -> None:
         """Close the search."""
         self.display = False
-        self.post_message(self.Ended())
+        if self._view.terminal is not None:
+            self._view.terminal.selection.end_search()
+        self.screen.set_focus(self._view)
