@@ -19,12 +19,13 @@ def _ignore(data: bytes) -> None:
 
 
 class TerminalEmulator:
-    """A screen, its selection, and the encoder of the user's input. Raises NoEngineError if the engine is missing."""
+    """A screen, its selection, and the encoder of the user's input. Raises NoEngineError if the engine is missing.
+
+    `reply` is called with the terminal's replies to the program's queries, such as for the cursor position.
+    """
 
     def __init__(self, columns: int, rows: int, reply: Callable[[bytes], None] = _ignore) -> None:
-        self.reply = reply
-        """Called with the terminal's replies to the program's queries, such as for the cursor position."""
-        self.screen = Screen(columns, rows, lambda data: self.reply(data))
+        self.screen = Screen(columns, rows, reply)
         self.encoder = InputEncoder(self.screen)
         self.selection = Selection(self.screen)
 

@@ -218,11 +218,10 @@ MIN_SIZE_CELLS = 2
 
 
 class Cursor(NamedTuple):
-    """The cursor's position in the visible part, and its shape: `block`, `bar`, `underline` or `hollow`."""
+    """The cursor's position in the visible part."""
 
     x: int
     y: int
-    shape: str
 
 
 class ScrollPosition(NamedTuple):
@@ -350,8 +349,7 @@ class Screen:
         cursor = self._cursor
         if not (cursor.visible and cursor.viewport_has_value):
             return None
-        shape = ("bar", "block", "underline", "hollow")[cursor.visual_style]
-        return Cursor(int(cursor.viewport_x), int(cursor.viewport_y), shape)
+        return Cursor(int(cursor.viewport_x), int(cursor.viewport_y))
 
     @property
     def scroll_position(self) -> ScrollPosition:

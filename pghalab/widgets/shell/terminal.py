@@ -83,10 +83,9 @@ class OutputThrottle:
         """The number of bytes that wait to be drawn."""
         return sum(map(len, self._waiting))
 
-    def start(self, terminal: TerminalEmulator) -> None:
-        """Set the terminal, and feed it what was received so far."""
-        self.terminal = terminal
-        terminal.reply = self._reply
+    def start(self, columns: int, rows: int) -> None:
+        """Create the terminal, and feed it what was received so far; raises NoEngineError."""
+        self.terminal = TerminalEmulator(columns, rows, self._reply)
         self._schedule()
 
     def feed(self, data: bytes) -> None:
@@ -188,21 +187,16 @@ class TerminalView(Widget, can_focus=True):
     class Left(Message):
         """The user pressed a key that leaves the shell."""
 
-        view: TerminalView
         to: str = "lesson"
         """The area to focus: `lesson`, or `live` for the cluster's panes."""
 
-    @dataclass
     class Typed(Message):
         """The user has sent a key or a paste to the program."""
-
-        view: TerminalView
 
     @dataclass
     class Copied(Message):
         """The user copied a selection."""
 
-        view: TerminalView
         text: str
 
     @dataclass
@@ -212,11 +206,8 @@ class TerminalView(Widget, can_focus=True):
         view: TerminalView
         below: int
 
-    @dataclass
     class FullScreenRequested(Message):
         """There is no terminal engine, and the user pressed Enter for a shell on the whole screen."""
-
-        view: TerminalView
 
     def __init__(self, send: Callable[[TerminalView, bytes], object]) -> None:
         """`send` is called with the bytes for the program: keys, mouse, pastes, and the terminal's own replies."""
@@ -250,7 +241,7 @@ class TerminalView(Widget, can_focus=True):
     async def _open(self) -> None:
         try:
             await asyncio.to_thread(warm_up)
-            self._throttle.start(TerminalEmulator(*self.available_size))
+            self._throttle.start(*self.available_size)
         except NoEngineError as error:
             _log.warning("shells open on the whole screen: %s", error)
             self.engine_error = "Shells beside the lesson do not work on this machine."
@@ -382,10 +373,10 @@ class TerminalView(Widget, can_focus=True):
         if to := self._find_exit(event.key):
             # The next key belongs to the console, even if `Left` is not handled yet.
             self.screen.set_focus(None)
-            self.post_message(self.Left(self, to))
+            self.post_message(self.Left(to))
         elif self.engine_error:
             if event.key == "enter":
-                self.post_message(self.FullScreenRequested(self))
+                self.post_message(self.FullScreenRequested())
         elif self.terminal is None:
             self._waiting_input.append(event)
         else:
@@ -407,7 +398,7 @@ class TerminalView(Widget, can_focus=True):
             return
         if isinstance(event, events.Paste):
             self.paste(event.text)
-            self.post_message(self.Typed(self))
+            self.post_message(self.Typed())
             return
         page = self.terminal.screen.rows - 1
         match next((name for name in WIDGET_ACTIONS if event.key in keys(self, name)), ""):
@@ -422,7 +413,7 @@ class TerminalView(Widget, can_focus=True):
             case _:
                 self.send_input(self.terminal.encoder.key(*key_name(event)))
                 self.scroll_to_end()
-                self.post_message(self.Typed(self))
+                self.post_message(self.Typed())
 
     def on_mouse_down(self, event: events.MouseDown) -> None:
         """Handle a pressed button."""
@@ -473,7 +464,7 @@ class TerminalView(Widget, can_focus=True):
     def copy(self) -> None:
         """Copy the selection, if there is one."""
         if self.terminal is not None and (text := self.terminal.selection.text):
-            self.post_message(self.Copied(self, text))
+            self.post_message(self.Copied(text))
 
     def find(self, needle: str, *, back: bool = False) -> tuple[int, int]:
         """Select the next match, from the end upwards. Return its number and the number of matches."""

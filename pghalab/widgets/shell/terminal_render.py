@@ -55,13 +55,6 @@ def render_row(screen: Screen, y: int, width: int, base: RichStyle, *, hollow: b
     cursor = screen.cursor
     segments = [_segment(run, base) for run in row]
     used = sum(run.width for run in row)
-    cursor_column = cursor.x if cursor is not None and cursor.y == y else -1
-    cursor_style = _underline if cursor is not None and (hollow or cursor.shape == "hollow") else _toggle_reverse
-    if selection is None and used <= cursor_column < width:
-        # The cursor is after the end of the text.
-        left = Segment(" " * (cursor_column - used), base)
-        right = Segment(" " * (width - cursor_column - 1), base)
-        return [*segments, left, Segment(" ", cursor_style(base)), right]
     if used < width:
         segments.append(Segment(" " * (width - used), base))
     elif used > width:
@@ -69,7 +62,9 @@ def render_row(screen: Screen, y: int, width: int, base: RichStyle, *, hollow: b
     if selection is not None:
         # Show the selection in reversed colours.
         segments = _restyle(segments, width, selection[0], selection[1] + 1, _toggle_reverse)
-    return segments if cursor_column < 0 else _restyle(segments, width, cursor_column, cursor_column + 1, cursor_style)
+    if cursor is not None and cursor.y == y:
+        segments = _restyle(segments, width, cursor.x, cursor.x + 1, _underline if hollow else _toggle_reverse)
+    return segments
 
 
 def _segment(run: CellRun, base: RichStyle) -> Segment:

@@ -101,11 +101,11 @@ def test_control_characters_are_removed(screen):
     assert text.count("\u0301") <= 17, "a cell has a limited number of accents"
 
 
-def test_cursor_position_and_shape(screen):
+def test_cursor_position(screen):
     screen.drawn("ab")
-    assert screen.cursor == Cursor(2, 0, "block")
+    assert screen.cursor == Cursor(2, 0)
     screen.drawn("\x1b[6 q\x1b[3;5H")
-    assert screen.cursor == Cursor(4, 2, "bar")
+    assert screen.cursor == Cursor(4, 2)
     screen.drawn("\x1b[?25l")
     assert screen.cursor is None
     screen.drawn("\x1b[?25h" + "\r\n" * 20)
@@ -150,7 +150,7 @@ def test_wrapped_lines_follow_the_width(screen):
     screen.resize(40, 4)
     screen.update()
     assert screen.text.split("\n")[:2] == ["one two three four five", "$"]
-    assert screen.cursor == Cursor(2, 1, "block")
+    assert screen.cursor == Cursor(2, 1)
     screen.resize(1, 0)
     assert (screen.columns, screen.rows) == (2, 2)
 

@@ -8,7 +8,6 @@ from contextlib import closing
 
 import pytest
 
-from pghalab.terminal import TerminalEmulator
 from pghalab.widgets.shell.terminal import LONG_FRAME_SECONDS, MIN_FRAME_SECONDS, SMALL_OUTPUT_BYTES, OutputThrottle
 from tests.support.waiting import until
 
@@ -22,7 +21,7 @@ def frames():
 @pytest.fixture
 async def throttle(frames):
     with closing(OutputThrottle(lambda: frames.append(time.monotonic()), lambda reply: None)) as throttle:
-        throttle.start(TerminalEmulator(80, 24))
+        throttle.start(80, 24)
         await until(lambda: frames)
         yield throttle
 
