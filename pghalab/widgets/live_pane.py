@@ -19,7 +19,7 @@ from pghalab import theme
 from pghalab.actions import ACTIONS
 from pghalab.cluster.intervals import MAX_READING_AGE_SECONDS
 from pghalab.cluster.map.drawing import draw_map
-from pghalab.cluster.models import NOT_READ, ClusterState, Reading
+from pghalab.cluster.models import NOT_READ, ClusterState, Reading, Source
 from pghalab.cluster.render.etcd import build_etcd_table
 from pghalab.cluster.render.events import build_events
 from pghalab.cluster.render.nodes import build_node_table
@@ -53,6 +53,8 @@ class LivePane(KeyScroll):
     ALLOW_MAXIMIZE = True
     BINDINGS: ClassVar[list[BindingType]] = bindings("pane")
     TITLE = ""
+    SOURCE: ClassVar[Source]
+    """The source of the pane's data."""
     has_arrows = True
     """Whether the title offers the arrow keys if the table is too wide."""
 
@@ -79,7 +81,7 @@ class LivePane(KeyScroll):
     @property
     def reading(self) -> Reading[Any]:
         """The data of the pane, with its age and error."""
-        raise NotImplementedError
+        return self.cluster.readings[self.SOURCE]
 
     def build_table(self, width: int = 0) -> TableView:
         """Return the lines above the table, and its rows: all of them, or what is shown in `width` columns."""
@@ -221,17 +223,13 @@ class MapPane(LivePane):
     MapPane > StoryView.-some { display: block; }
     """
     TITLE = "Map"
+    SOURCE = "nodes"
 
     def compose(self) -> ComposeResult:
         """Create the title, the map, and a `StoryView` that the screen updates directly."""
         yield Static(f"{self.key_label}{self.TITLE}", classes="pane-title", markup=False)
         yield MapView()
         yield StoryView()
-
-    @property
-    def reading(self) -> Reading[Any]:
-        """The nodes."""
-        return self.cluster.nodes
 
     def build_table(self, width: int = 0) -> TableView:
         """Return the map as lines without a table."""
@@ -250,11 +248,7 @@ class NodesPane(LivePane):
     """Shows each node's container, address, SSH connection and services, or in a narrow column only its services."""
 
     TITLE = "Nodes"
-
-    @property
-    def reading(self) -> Reading[Any]:
-        """The nodes."""
-        return self.cluster.nodes
+    SOURCE = "nodes"
 
     def build_table(self, width: int = 0) -> TableView:
         """Return the nodes."""
@@ -265,11 +259,7 @@ class EtcdPane(LivePane):
     """Shows the members of the etcd cluster."""
 
     TITLE = "etcd"
-
-    @property
-    def reading(self) -> Reading[Any]:
-        """The etcd cluster."""
-        return self.cluster.etcd
+    SOURCE = "etcd"
 
     def build_table(self, width: int = 0) -> TableView:
         """Return the members."""
@@ -280,11 +270,7 @@ class PatroniPane(LivePane):
     """Shows Patroni's members and PostgreSQL's replication."""
 
     TITLE = "Patroni"
-
-    @property
-    def reading(self) -> Reading[Any]:
-        """The Patroni cluster."""
-        return self.cluster.patroni
+    SOURCE = "patroni"
 
     def build_table(self, width: int = 0) -> TableView:
         """Return the members."""
@@ -295,11 +281,7 @@ class WritesPane(LivePane):
     """Shows whether the inserts of each writer succeed; available only while a writer is running."""
 
     TITLE = "Writes"
-
-    @property
-    def reading(self) -> Reading[Any]:
-        """The writers."""
-        return self.cluster.writes
+    SOURCE = "writes"
 
     @property
     def available(self) -> bool:
