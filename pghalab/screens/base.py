@@ -7,11 +7,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar, cast
 
 from textual import on
 from textual.binding import ActiveBinding
-from textual.content import Content
 from textual.events import Key
 from textual.message import Message
 from textual.screen import Screen
-from textual.widgets import Static
 from textual.worker import Worker
 
 from pghalab.cluster.tables import Line
@@ -26,6 +24,7 @@ from pghalab.session.events import (
 )
 from pghalab.text import truncate
 from pghalab.theme import WARN
+from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import format_keys, sort_bindings
 from pghalab.widgets.text import plain
 
@@ -203,7 +202,7 @@ def describe_activity(screen: ConsoleScreen, task_runner: TaskRunner) -> str:
     return truncate(text, max(1, screen.app.size.width - len(hint) - 2)) + hint
 
 
-class ActivityLine(Static):
+class ActivityLine(StableStatic):
     """Shows the running command. Hidden if nothing runs or the screen itself shows the command."""
 
     DEFAULT_CSS = "ActivityLine { height: 1; width: 1fr; padding: 0 1; display: none; text-wrap: nowrap; }"
@@ -231,9 +230,7 @@ class ActivityLine(Static):
         if is_busy and not screen.shows_running_command:
             text = describe_activity(screen, screen.console.session.task_runner)
         self.display = bool(text)
-        line = plain(text, WARN)
-        if not isinstance(self.content, Content) or not line.is_same(self.content):
-            self.update(line, layout=False)
+        self.set_text(plain(text, WARN))
         if self._busy != is_busy:
             self._busy = is_busy
             screen.refresh_bindings()

@@ -28,7 +28,7 @@ from pghalab.cluster.render.writes import build_writes
 from pghalab.cluster.tables import TableView, format_age, format_table
 from pghalab.session.layout import ON_REQUEST
 from pghalab.widgets.cluster_map import MapView
-from pghalab.widgets.common import KeyScroll
+from pghalab.widgets.common import KeyScroll, StableStatic
 from pghalab.widgets.keys import bindings, key
 from pghalab.widgets.pane_title import draw_title
 from pghalab.widgets.story import StoryView
@@ -70,7 +70,7 @@ class LivePane(KeyScroll):
 
     def compose(self) -> ComposeResult:
         """Create the title, the summary and the table."""
-        yield Static(f"{self.key_label}{self.TITLE}", classes="pane-title", markup=False)
+        yield StableStatic(f"{self.key_label}{self.TITLE}", classes="pane-title", markup=False)
         yield Static("", classes="pane-summary")
         yield Table()
 
@@ -131,9 +131,7 @@ class LivePane(KeyScroll):
         self._age_shown = self.describe_age()
         age, style = self._age_shown
         title = draw_title(Content(left), Content.styled(age, style), width, has_focus=self.has_focus)
-        line = self.query_one(".pane-title", Static)
-        if not isinstance(line.content, Content) or not title.is_same(line.content):
-            line.update(title, layout=False)
+        self.query_one(".pane-title", StableStatic).set_text(title)
 
     def watch_has_focus(self, has_focus: bool) -> None:
         """Highlight the title while the pane has the focus."""
@@ -227,7 +225,7 @@ class MapPane(LivePane):
 
     def compose(self) -> ComposeResult:
         """Create the title, the map, and a `StoryView` that the screen updates directly."""
-        yield Static(f"{self.key_label}{self.TITLE}", classes="pane-title", markup=False)
+        yield StableStatic(f"{self.key_label}{self.TITLE}", classes="pane-title", markup=False)
         yield MapView()
         yield StoryView()
 

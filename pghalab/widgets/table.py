@@ -9,17 +9,16 @@ from collections.abc import Sequence
 
 from textual import events
 from textual.content import Content
-from textual.widgets import Static
 
 from pghalab import theme
 from pghalab.cluster.tables import Column, TableView
-from pghalab.widgets.common import RemeasureMixin
+from pghalab.widgets.common import StableStatic
 
 MIN_FREE_CELLS = 10
 """A table shows only its first column unless more than this many character cells are free beside it."""
 
 
-class Table(Static, RemeasureMixin):
+class Table(StableStatic):
     """A table of cells with a header row; its text can be selected and copied."""
 
     DEFAULT_CSS = """
@@ -30,7 +29,6 @@ class Table(Static, RemeasureMixin):
         super().__init__("")
         self._columns: tuple[Column, ...] = ()
         self._rows: tuple[Sequence[Content], ...] = ()
-        self._painted = Content("")
         self._page = 0
         """The page of columns that is visible."""
         self.too_wide = False
@@ -59,17 +57,10 @@ class Table(Static, RemeasureMixin):
         pages = self._pages() if self._rows else []
         self.too_wide = len(pages) > 1
         if not pages:
-            self._set_content(Content(""))
+            self.set_text(Content(""))
             return
         self._page = min(self._page, len(pages) - 1)
-        self._set_content(Content("\n").join(_draw_page(self._columns, self._rows, pages[self._page])))
-
-    def _set_content(self, content: Content) -> None:
-        if content.is_same(self._painted):
-            return
-        layout = content.plain.count("\n") != self._painted.plain.count("\n") or not self._painted.plain
-        self._painted = content
-        self.update(content, layout=layout)
+        self.set_text(Content("\n").join(_draw_page(self._columns, self._rows, pages[self._page])))
 
 
 def draw_table(table: TableView, width: int) -> list[Content]:
