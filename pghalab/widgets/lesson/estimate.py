@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from textual import on
@@ -73,12 +73,11 @@ class EstimateCard(Vertical):
     """
     BINDINGS: ClassVar[list[BindingType]] = bindings("estimate")
 
+    @dataclass
     class Answered(Message):
         """The user typed a number."""
 
-        def __init__(self, value: float) -> None:
-            super().__init__()
-            self.value = value
+        value: float
 
     class Left(Message):
         """The user wants to move the keyboard focus out of the number field."""

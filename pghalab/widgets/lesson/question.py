@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import ClassVar
 
 from textual import on
@@ -87,12 +88,11 @@ class QuestionCard(Vertical):
     earlier_guess: reactive[EstimateOutcome | None] = reactive(None, init=False)
     """The user's estimate of the same value in an earlier lesson. If set, it is shown instead of the choices."""
 
+    @dataclass
     class Answered(Message):
         """The user selected a choice."""
 
-        def __init__(self, choice: int) -> None:
-            super().__init__()
-            self.choice = choice
+        choice: int
 
     def __init__(self, question: QuestionStep, text: Callable[[str], str] = str) -> None:
         super().__init__()
@@ -187,8 +187,8 @@ class QuorumTable(Vertical, can_focus=True):
     QuorumTable Static { height: auto; }
     """
     BINDINGS: ClassVar[list[BindingType]] = bindings("quorum")
-    members: reactive[int] = reactive(5)
-    failed: reactive[int] = reactive(0)
+    members = 5
+    failed = 0
 
     def compose(self) -> ComposeResult:
         """Create the members, the result and the buttons."""
@@ -216,30 +216,19 @@ class QuorumTable(Vertical, can_focus=True):
         """Add or remove a member."""
         self.members = min(MAX_MEMBERS, max(1, self.members + by))
         self.failed = min(self.failed, self.members)
+        self._repaint()
 
     def action_failed(self, by: int) -> None:
         """Stop a member or start it again."""
         self.failed = min(self.members, max(0, self.failed + by))
-
-    def watch_members(self) -> None:
-        """Redraw the table when the number of members changes."""
         self._repaint()
-
-    def watch_failed(self) -> None:
-        """Redraw the table when the number of stopped members changes."""
-        self._repaint()
-
-    @property
-    def view(self) -> EtcdView:
-        """The simulated members as an `EtcdView`, which computes the quorum as it does for the real cluster."""
-        return EtcdView((), self.members, self.members - self.failed)
 
     def _repaint(self) -> None:
-        for picture in self.query("#quorum").results(Static):
-            picture.update(self._picture())
+        self.query_one("#quorum", Static).update(self._picture())
 
     def _picture(self) -> Content:
-        view = self.view
+        # It computes the quorum as it does for the real cluster.
+        view = EtcdView((), self.members, self.members - self.failed)
         picture: list[tuple[str, str]] = [("● ", OK)] * view.alive + [("✗ ", BAD)] * self.failed
         if view.has_quorum:
             verdict = (f"✓ quorum: {view.alive} of {view.members} agree, can still lose {view.can_lose}", OK)

@@ -45,8 +45,8 @@ from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.output_layout import find_search_terms
 from pghalab.widgets.lesson.paging import find_row, locate_diagrams, stop_at_diagram
 from pghalab.widgets.lesson.question import QuestionCard, QuorumTable, format_answers
+from pghalab.widgets.lesson.recorded_failover import RecordedFailover
 from pghalab.widgets.lesson.step_card import StepCard
-from pghalab.widgets.lesson.step_widgets import create_widget
 from pghalab.widgets.lesson.why import WhyView, find_common_questions
 from pghalab.widgets.text import paragraph, plain
 
@@ -205,7 +205,7 @@ class StepView(KeyScroll, can_focus=True):
         if prose:
             parts.append(LessonText(self._text(prose)))
         if step.widget:
-            parts.append(create_widget(step.widget))
+            parts.append(RecordedFailover() if step.widget == "failover" else QuorumTable())
         if isinstance(step.kind, QuestionStep):
             parts.append(QuestionCard(step.kind, self._text))
         if isinstance(step.kind, EstimateStep):
