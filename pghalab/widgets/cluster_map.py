@@ -79,8 +79,8 @@ class SelectableMap(MapView):
 
         node: str
 
-    def __init__(self, *, id: str | None = None) -> None:  # noqa: A002
-        super().__init__(id=id)
+    def __init__(self) -> None:
+        super().__init__()
         self._overlay = Overlay()
         self._map = MapLayout((), 0, ())
         self._origin = Offset()

@@ -9,12 +9,12 @@ from textual.content import Content
 GAP = 3
 
 
-def arrange_in_columns(lines: Sequence[Content], width: int, *, height: int = 1) -> list[Content]:
-    """Return the lines in two columns if there are more than `height` and both columns fit `width`; else unchanged."""
+def arrange_in_columns(lines: Sequence[Content], width: int) -> list[Content]:
+    """Return the lines in two columns if both columns fit `width`; else unchanged."""
     half = (len(lines) + 1) // 2
     left = lines[:half]
     right = lines[half:]
-    if len(lines) <= max(height, 1):
+    if len(lines) < 2:
         return list(lines)
     left_width = max(line.cell_length for line in left)
     right_width = max(line.cell_length for line in right)

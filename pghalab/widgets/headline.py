@@ -17,9 +17,7 @@ class Headline(StableStatic):
     Headline.-alarm { background: $error; color: $background; text-style: bold; }
     """
 
-    def __init__(self, *, id: str | None = None) -> None:  # noqa: A002
-        super().__init__("", id=id)
-        self._line: Line = ()
+    _line: Line = ()
 
     def show(self, line: Line) -> None:
         """Show a health summary, as returned by `build_headline`."""

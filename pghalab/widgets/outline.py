@@ -13,6 +13,7 @@ from textual.widgets.option_list import Option
 
 from pghalab.course.models import Course, Lesson, Step, StepState
 from pghalab.course.progress.course_progress import States, lesson_state, list_lessons
+from pghalab.session.home.home_menu import has_optional_label
 from pghalab.theme import QUIET, state_symbol
 from pghalab.widgets.keys import bindings
 from pghalab.widgets.text import plain
@@ -74,10 +75,6 @@ class Outline(Choices):
             if title and lessons
         }
         shown_lessons = [lesson for _, lessons in parts for lesson in lessons]
-        # A whole part of the course can be optional. Its lessons may still be what a user came for, so they are not
-        # labelled as optional.
-        mixed = {lesson.part for lesson in course.lessons if not lesson.optional}
-        recommended = (course.first_failure, *on_route)
         for lesson in shown_lessons:
             if lesson.id in headings:
                 prompts[f"part:{lesson.id}"] = plain(headings[lesson.id])
@@ -87,7 +84,7 @@ class Outline(Choices):
                 text(lesson.title),
                 state,
                 label,
-                optional=lesson.optional and lesson.part in mixed and lesson not in recommended,
+                optional=has_optional_label(course, lesson) and lesson not in on_route,
                 beside=bool(on_route) and lesson not in on_route,
             )
             if step is not None and any(step.id == lesson_step.id for lesson_step in lesson.steps):

@@ -25,9 +25,9 @@ class StoryView(Widget, can_focus=False):
 
     DEFAULT_CSS = "StoryView { height: auto; width: 1fr; text-wrap: nowrap; text-overflow: clip; }"
 
-    def __init__(self, *, id: str | None = None, classes: str | None = None, has_arrows: bool = True) -> None:  # noqa: A002
+    def __init__(self, *, id: str | None = None, has_arrows: bool = True) -> None:  # noqa: A002
         """Without `has_arrows`, no marker offers to scroll to the earlier entries."""
-        super().__init__(id=id, classes=classes)
+        super().__init__(id=id)
         self._has_arrows = has_arrows
         self._entries: list[StoryEntry] = []
         self._now: Situation | None = None

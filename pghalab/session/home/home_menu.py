@@ -94,6 +94,17 @@ def begins_with_failure(course: Course) -> bool:
     return course.first_failure is not None and course.definition.id == BUILTIN
 
 
+def has_optional_label(course: Course, lesson: Lesson) -> bool:
+    """Return whether the lists of lessons label this one as optional.
+
+    If all lessons of a part are optional, none gets the label, because that part's topic may be the user's main
+    interest.
+    """
+    if not lesson.optional or lesson is course.first_failure:
+        return False
+    return any(other.part == lesson.part and not other.optional for other in course.lessons)
+
+
 class HomeMenu:
     """Builds the menu's lines. The course may have only its lessons' titles, while it is still being loaded."""
 
@@ -224,7 +235,7 @@ class HomeMenu:
         text = self._state.text
         state, label = lesson_state(lesson, self._steps, self._skipped)
         if state in ("unseen", "todo"):
-            summary = self._get_optional_label(lesson)
+            summary = "optional" if has_optional_label(self._course, lesson) else ""
         elif label == "done":
             summary = ""
         else:
@@ -242,17 +253,6 @@ class HomeMenu:
             about=text(lesson.intro.partition("\n\n")[0]),
             contents=tuple(steps),
         )
-
-    def _get_optional_label(self, lesson: Lesson) -> str:
-        """Return the label `optional` for an optional lesson, or an empty string.
-
-        If all lessons of a part are optional, none gets the label, because that part's topic may be the user's main
-        interest.
-        """
-        course = self._course
-        if not lesson.optional or lesson is course.first_failure:
-            return ""
-        return "optional" if any(other.part == lesson.part and not other.optional for other in course.lessons) else ""
 
 
 def _describe_nights(nights: Sequence[ListedNight]) -> HomeEntry:
