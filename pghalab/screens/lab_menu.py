@@ -11,9 +11,8 @@ from textual.content import Content
 from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 
-from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError
-from pghalab.screens.base import ActivityLine, ConsoleScreen, SessionMessage, describe_activity, on_session_event
+from pghalab.screens.base import ActivityLine, ConsoleScreen, describe_activity, on_session_event
 from pghalab.screens.dialogs import SettingsDialog
 from pghalab.screens.menu_entries import MENU_ENTRIES, MenuEntry, find_entry, start_entry
 from pghalab.screens.snapshots import SNAPSHOT_DIALOGS
@@ -23,7 +22,7 @@ from pghalab.session.events import (
     LabCommandProgressed,
     LabErrorChanged,
     LabOpened,
-    SessionEvent,
+    TaskStarted,
 )
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.common import StableStatic
@@ -75,10 +74,13 @@ class LabMenuScreen(ConsoleScreen):
         self.set_interval(1.0, self._show)
         self._show()
 
-    @on_session_event(LabCommandProgressed, LabCommandFinished, ClusterUpdated, LabOpened, LabErrorChanged)
-    def _changed(self, _: SessionMessage[SessionEvent]) -> None:
+    @on_session_event(TaskStarted)
+    def _task_started(self) -> None:
+        self._shown = -1
         self._show()
+        self.refresh_bindings()
 
+    @on_session_event(LabCommandProgressed, LabCommandFinished, ClusterUpdated, LabOpened, LabErrorChanged)
     def _show(self) -> None:
         session = self.console.session
         self.query_one(Headline).show(self.build_headline())
@@ -109,23 +111,18 @@ class LabMenuScreen(ConsoleScreen):
         elif entry.dialog:
             self._open_dialog(entry.dialog)
         elif entry.warning:
-            self.console.confirm(entry.warning, entry.title, lambda: self._start(entry), danger=True)
+            self.console.confirm(
+                entry.warning, entry.title, lambda: start_entry(self.console.session, entry), danger=True
+            )
         else:
-            self._start(entry)
-
-    def _start(self, entry: MenuEntry, settings: LabSettings | None = None) -> None:
-        if start_entry(self.console.session, entry, settings):
-            self._shown = -1
-            self._show()
-            self.refresh_bindings()
+            start_entry(self.console.session, entry)
 
     @work(exclusive=True, group="settings", exit_on_error=False)
     async def _choose_settings(self, entry: MenuEntry) -> None:
         press = self.console.last_press
         session = self.console.session
-        backend = session.state.backend
-        if (refusal := session.task_runner.refusal()) or backend is None:
-            self.notify(refusal, severity="warning", markup=False)
+        backend = session.task_runner.request_backend()
+        if backend is None:
             return
         lab = backend.lab
         if any(container.state not in ("absent", "foreign") for container in await lab.containers()):
@@ -137,19 +134,14 @@ class LabMenuScreen(ConsoleScreen):
             return
         settings = await self.console.open_dialog(press, SettingsDialog(lab.settings))
         if settings is not None:
-            self._start(entry, settings)
+            start_entry(session, entry, settings)
 
     @work(exclusive=True, group="going back", exit_on_error=False)
     async def _open_dialog(self, name: str) -> None:
         try:
-            has_started = await SNAPSHOT_DIALOGS[name](self.console)
+            await SNAPSHOT_DIALOGS[name](self.console)
         except LabError as error:
             self.notify(error.what, severity="warning", markup=False)
-            return
-        if has_started:
-            self._shown = -1
-            self._show()
-            self.refresh_bindings()
 
     def action_copy_output(self) -> None:
         """Copy the output."""

@@ -17,8 +17,8 @@ from textual.widgets.option_list import Option
 from pghalab.lab.snapshots.store import SnapshotInfo, require_name
 from pghalab.lab.types import LabError
 from pghalab.out import table
-from pghalab.screens.base_app import BaseApp, KeyPress
-from pghalab.screens.dialogs import BOX_CSS, Choose, Confirm, FormDialog
+from pghalab.screens.base_app import BaseApp
+from pghalab.screens.dialogs import BOX_CSS, Choose, FormDialog
 from pghalab.screens.restart_dialog import ask_to_restart
 from pghalab.session.undo import find_undo_point, open_history
 from pghalab.text import format_size, start_sentence
@@ -99,71 +99,69 @@ class SnapshotListDialog(ModalScreen[tuple[str, str] | None]):
         self.dismiss(("restore", self._snapshots[event.option_index].name))
 
 
-async def save_snapshot(console: BaseApp) -> bool:
+async def save_snapshot(console: BaseApp) -> None:
     if refusal := console.session.snapshot_controller.refusal_to_save():
         console.notify(refusal, severity="warning", markup=False)
-        return False
+        return
     name = await console.push_screen_wait(SnapshotNameDialog())
-    return name is not None and console.session.snapshot_controller.save(name)
+    if name is not None:
+        console.session.snapshot_controller.save(name)
 
 
-async def manage_snapshots(console: BaseApp) -> bool:
-    controller = console.session.snapshot_controller
+async def manage_snapshots(console: BaseApp) -> None:
     course = console.session.state.course
     backend = console.session.task_runner.request_backend()
     if backend is None:
-        return False
+        return
     press = console.last_press
     # The dialog begins with the last one, which must be the snapshot that a plain restore would choose.
     snapshots = sorted(await backend.lab.snapshots(), key=lambda snapshot: not snapshot.undo)
     if not snapshots:
         console.notify("The lab has no snapshots yet. To save one, choose “Save snapshot…”.", markup=False)
-        return False
+        return
     text = console.session.state.text
     titles = {lesson.id: f"before {lesson.number} {text(lesson.title)}" for lesson in course.lessons}
     choice = await console.open_dialog(press, SnapshotListDialog(snapshots, titles))
     if choice is None:
-        return False
+        return
     action, name = choice
     if action == "remove":
         question = f"Remove the snapshot {name}? This cannot be undone. The lab does not change."
-        return await _confirm(console, console.last_press, question, "Remove") and controller.remove(name)
+        console.confirm(question, "Remove", lambda: console.session.snapshot_controller.remove(name), danger=True)
+        return
     question = (
         f"Restore the lab and the course progress to the snapshot {name}? Pages you read and questions you answered "
         "stay completed. You can undo this."
     )
-    return await _confirm(console, console.last_press, question, "Restore") and console.session.operations.restore(name)
+    console.confirm(question, "Restore", lambda: console.session.operations.restore(name), danger=True)
 
 
-async def restart_lesson(console: BaseApp) -> bool:
+async def restart_lesson(console: BaseApp) -> None:
     state = console.session.state
     place = state.next_step()
     step_id = state.current_step or (place[1].id if place is not None else "")
     if not step_id:
         console.notify("No lesson is open. Open the lesson to restart.", severity="warning", markup=False)
-        return False
-    return bool(await ask_to_restart(console, console.last_press, state.course.lesson_of(step_id)))
+        return
+    await ask_to_restart(console, console.last_press, state.course.lesson_of(step_id))
 
 
-async def choose_undo(console: BaseApp) -> bool:
+async def choose_undo(console: BaseApp) -> None:
     backend = console.session.task_runner.request_backend()
     if backend is None:
-        return False
+        return
     first = find_undo_point(backend.runner)
     others = [point for point in open_history(backend.runner).read() if point != first]
     choices = [(point.name, start_sentence(point.describe())) for point in (first, *others)]
     name = await console.push_screen_wait(Choose("Choose the state to bring back. You can undo that too.", choices))
-    return name is not None and console.session.operations.restore(name, is_undo=True)
+    if name is not None:
+        console.session.operations.restore(name, is_undo=True)
 
 
-async def _confirm(console: BaseApp, press: KeyPress, question: str, yes: str) -> bool:
-    return await console.open_dialog(press, Confirm(question, yes, danger=True)) is True
-
-
-SNAPSHOT_DIALOGS: Mapping[str, Callable[[BaseApp], Awaitable[bool]]] = {
+SNAPSHOT_DIALOGS: Mapping[str, Callable[[BaseApp], Awaitable[None]]] = {
     "name": save_snapshot,
     "snapshot": manage_snapshots,
     "lesson": restart_lesson,
     "undo": choose_undo,
 }
-"""The dialogs of the lab menu by name. Each returns whether it started something."""
+"""The dialogs of the lab menu by name."""
