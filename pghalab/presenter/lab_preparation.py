@@ -196,7 +196,7 @@ class LabPreparation:
             self.has_snapshot = not problem
             on_end(phase, problem)
 
-        self._begin(_Request(partial(self._session.snapshot_controller.save, SNAPSHOT, replace_existing=True), end))
+        self._begin(_Request(partial(self._session.operations.save_snapshot, SNAPSHOT, replace_existing=True), end))
 
     def restore(self, on_end: OnEnd) -> None:
         """Restore the snapshot that `prepare` has saved."""

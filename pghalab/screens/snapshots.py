@@ -100,12 +100,12 @@ class SnapshotListDialog(ModalScreen[tuple[str, str] | None]):
 
 
 async def save_snapshot(console: BaseApp) -> None:
-    if refusal := console.session.snapshot_controller.refusal_to_save():
+    if refusal := console.session.operations.refusal_to_save():
         console.notify(refusal, severity="warning", markup=False)
         return
     name = await console.push_screen_wait(SnapshotNameDialog())
     if name is not None:
-        console.session.snapshot_controller.save(name)
+        console.session.operations.save_snapshot(name)
 
 
 async def manage_snapshots(console: BaseApp) -> None:
@@ -127,7 +127,7 @@ async def manage_snapshots(console: BaseApp) -> None:
     action, name = choice
     if action == "remove":
         question = f"Remove the snapshot {name}? This cannot be undone. The lab does not change."
-        console.confirm(question, "Remove", lambda: console.session.snapshot_controller.remove(name), danger=True)
+        console.confirm(question, "Remove", lambda: console.session.operations.remove_snapshot(name), danger=True)
         return
     question = (
         f"Restore the lab and the course progress to the snapshot {name}? Pages you read and questions you answered "

@@ -1,4 +1,7 @@
-"""The console's operations that repair the lab or go back: each can be undone, and a failure leads to one way out."""
+"""The console's operations that repair the lab, go back, or save and remove snapshots.
+
+A repair or a way back can be undone, and a failure leads to one way out.
+"""
 
 from __future__ import annotations
 
@@ -135,6 +138,30 @@ class LabOperations:
             self._state.obstacle = ""
         finally:
             self._forget_replaced_lab(saved_start)
+
+    def refusal_to_save(self) -> str:
+        """Return why no snapshot can be saved now, or an empty string."""
+        return self._task_runner.refusal() or self._auto_snapshots.refusal()
+
+    def save_snapshot(self, name: str, *, replace_existing: bool = False) -> bool:
+        """Save a snapshot, named after the time if `name` is empty."""
+        if refusal := self.refusal_to_save():
+            self._state.bus.notice(refusal, "warning")
+            return False
+        position = self._auto_snapshots.position()
+
+        async def save(backend: Backend, report: Report) -> None:
+            if replace_existing and any(snapshot.name == name for snapshot in await backend.lab.snapshots()):
+                await backend.lab.snapshot(name, report, remove=True)
+            await backend.lab.snapshot(name or None, report, place=position)
+
+        return self._task_runner.run_lab_command("Snapshot", save)
+
+    def remove_snapshot(self, name: str) -> bool:
+        """Remove a snapshot."""
+        return self._task_runner.run_lab_command(
+            f"Remove snapshot {name}", lambda backend, report: backend.lab.snapshot(name, report, remove=True)
+        )
 
     def restore(self, name: str, *, is_undo: bool = False, can_undo: bool = True) -> bool:
         """Restore a snapshot or an undo point, and the progress that was saved with it."""

@@ -36,7 +36,7 @@ from pghalab.session.operations import LabOperations
 from pghalab.session.shells.command_tracker import CommandTracker
 from pghalab.session.shells.ipc_server import IpcServer
 from pghalab.session.shells.open_shells import Shells
-from pghalab.session.snapshots import AutoSnapshots, SnapshotController
+from pghalab.session.snapshots import AutoSnapshots
 from pghalab.session.state import SessionState
 from pghalab.session.step_wait import StepWait
 from pghalab.session.steps.progress_actions import ProgressActions
@@ -83,7 +83,6 @@ class Session:
         )
         self.progress_actions = ProgressActions(self.state, self.task_runner, self.step_watcher, self.command_tracker)
         self.setup_steps = SetupStepQueue(self.state, self.task_runner, self.progress_actions.open_step)
-        self.snapshot_controller = SnapshotController(self.state, self.task_runner, self.auto_snapshots)
         self.operations = LabOperations(self.state, self.task_runner, self.auto_snapshots, self.progress_actions)
         self.shells = Shells(self.state, self._background, self.command_tracker)
         self.ipc_server = IpcServer(self.command_tracker.create_parser)

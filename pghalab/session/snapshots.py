@@ -26,7 +26,7 @@ from pghalab.session.backend import Backend, SessionLab
 from pghalab.session.events import LabCommandFinished, SessionEvent
 from pghalab.session.live_run import LiveRun
 from pghalab.session.state import SessionState
-from pghalab.session.task_runner import BackgroundTasks, TaskRunner
+from pghalab.session.task_runner import BackgroundTasks
 from pghalab.session.undo import UndoPoint, open_history
 
 if TYPE_CHECKING:
@@ -105,39 +105,6 @@ def read_position(lab: SessionLab, before: str = "") -> CoursePosition:
     position = to_position(progress, before)
     # An unreadable progress file does not prove that nothing was done.
     return replace(position, done=None) if progress.notices else position
-
-
-class SnapshotController:
-    """Saves and removes snapshots for a console; shows a notice if that is not possible now."""
-
-    def __init__(self, state: SessionState, task_runner: TaskRunner, auto_snapshots: AutoSnapshots) -> None:
-        self._state = state
-        self._task_runner = task_runner
-        self._auto_snapshots = auto_snapshots
-
-    def refusal_to_save(self) -> str:
-        """Return why no snapshot can be saved now, or an empty string."""
-        return self._task_runner.refusal() or self._auto_snapshots.refusal()
-
-    def save(self, name: str, *, replace_existing: bool = False) -> bool:
-        """Save a snapshot, named after the time if `name` is empty."""
-        if refusal := self.refusal_to_save():
-            self._state.bus.notice(refusal, "warning")
-            return False
-        position = self._auto_snapshots.position()
-
-        async def save(backend: Backend, report: Report) -> None:
-            if replace_existing and any(snapshot.name == name for snapshot in await backend.lab.snapshots()):
-                await backend.lab.snapshot(name, report, remove=True)
-            await backend.lab.snapshot(name or None, report, place=position)
-
-        return self._task_runner.run_lab_command("Snapshot", save)
-
-    def remove(self, name: str) -> bool:
-        """Remove a snapshot."""
-        return self._task_runner.run_lab_command(
-            f"Remove snapshot {name}", lambda backend, report: backend.lab.snapshot(name, report, remove=True)
-        )
 
 
 class AutoSnapshots:

@@ -73,7 +73,7 @@ async def test_snapshot_knows_the_prepared_steps(harness):
         session = learner.session
         await prepare(session, "one-repair")
         await learner.type_step("one-repair")
-        assert session.snapshot_controller.save("later")
+        assert session.operations.save_snapshot("later")
         await session.task_runner.wait()
         assert session.operations.reset_progress()
         await session.task_runner.wait()

@@ -58,7 +58,7 @@ async def test_restore_resets_the_progress(harness):
     async with opened(harness, *STEPS) as (session, published):
         await finished(session, published, "pgha1")
         session.progress_actions.open_step("pgha1")
-        assert session.snapshot_controller.save("mine")
+        assert session.operations.save_snapshot("mine")
         await session.task_runner.wait()
         assert harness.lab.kept[-1].place == CoursePosition("", "pgha1", ("pgha1",))
         await finished(session, published, "pgha2")
@@ -128,7 +128,7 @@ async def test_lesson_without_a_snapshot_or_a_precondition_resets_only_progress(
 async def test_restart_forgets_typed_commands_and_failed_runs(harness, has_snapshot):
     async with shell_tester(harness, *STEPS) as tester:
         session = tester.session
-        assert session.snapshot_controller.save("mine")
+        assert session.operations.save_snapshot("mine")
         await session.task_runner.wait()
         session.progress_actions.open_step("pgha1")
         _, wrong = await tester.open("pgha2")
@@ -152,9 +152,9 @@ async def test_no_snapshot_or_restore_while_a_step_runs(harness):
     async with opened(harness, *STEPS) as (session, published):
         assert session.task_runner.run_lab_command("Something", runs)
         assert (
-            not session.snapshot_controller.save("mine")
+            not session.operations.save_snapshot("mine")
             and not session.operations.restore("mine")
-            and not session.snapshot_controller.remove("mine")
+            and not session.operations.remove_snapshot("mine")
         )
         assert len(published.notices()) == 3 and all(
             "is still running. Wait until it is done." in said for said in published.notices()
@@ -423,15 +423,15 @@ async def test_no_snapshot_while_a_typed_command_runs(saving_harness):
         _, terminal = await tester.open("pgha2")
         terminal.begin("dd if=/dev/zero of=big")
         await tester.published.until(lambda: tester.session.command_tracker.describe_running_command())
-        assert not tester.session.snapshot_controller.save("half")
+        assert not tester.session.operations.save_snapshot("half")
         why = "`dd if=/dev/zero of=big` is running in the shell postgres@pgha2. Wait for it to end."
-        assert tester.published.notices()[-1] == why == tester.session.snapshot_controller.refusal_to_save()
+        assert tester.published.notices()[-1] == why == tester.session.operations.refusal_to_save()
         assert (await finished(tester.session, tester.published, "pgha1")).outcome == "done"
         assert tester.published.notices()[-1] == f"No snapshot was saved before this lesson: {why}"
         assert saving_harness.lab.acted == []
         terminal.finish()
         await tester.published.until(lambda: not tester.session.command_tracker.describe_running_command())
-        assert tester.session.snapshot_controller.save("whole")
+        assert tester.session.operations.save_snapshot("whole")
         await tester.session.task_runner.wait()
         assert saving_harness.lab.acted == ["snapshot whole"]
 
@@ -458,7 +458,7 @@ async def test_idle_nested_shell_allows_a_snapshot(saving_harness):
         within = FakeTerminal("postgres", "pgha3", (80, 24), 99)
         outer.say(mark("A", *within.who) + b"$ ")
         await tester.published.until(lambda: tester.drawn.count(b"$ ") == 2)
-        assert tester.session.snapshot_controller.save("")
+        assert tester.session.operations.save_snapshot("")
         await tester.session.task_runner.wait()
         outer.say(mark("C", *within.who, 0, ""))
         await tester.published.until(lambda: tester.session.command_tracker.describe_running_command())
