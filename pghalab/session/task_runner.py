@@ -53,7 +53,7 @@ class BackgroundTasks:
         self._bus = bus
         self._tasks: set[asyncio.Task[None]] = set()
 
-    def spawn(self, coroutine: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
+    def spawn(self, coroutine: Coroutine[Any, Any, object], name: str) -> asyncio.Task[None]:
         """Start a task; `name` names it in error messages."""
         task = asyncio.create_task(self._guarded(coroutine, name), name=name)
         self._tasks.add(task)
@@ -69,17 +69,11 @@ class BackgroundTasks:
             task.cancel()
         return tasks
 
-    async def _guarded(self, coroutine: Coroutine[Any, Any, None], name: str) -> None:
+    async def _guarded(self, coroutine: Coroutine[Any, Any, object], name: str) -> None:
         try:
             await coroutine
-        except LabError as error:
-            self._bus.notice(str(error), "error")
         except Exception as error:
-            if isinstance(error, OSError) and (problem := disk_full_error(error)) is not None:
-                self._bus.notice(str(problem), "error")
-                return
-            _log.exception("%s failed", name)
-            self._bus.notice(f"{name}: {type(error).__name__}: {error}; more in the log.", "error")
+            self._bus.notice(_describe_error(error, name), "error")
 
 
 def compare_output(runner: Runner, run: LiveRun, cluster: ClusterState) -> OutputComparison | None:
@@ -134,8 +128,8 @@ def _describe_error(error: Exception, task: str) -> str:
     problem = disk_full_error(error) if isinstance(error, OSError) else error
     if isinstance(problem, LabError):
         return str(problem)
-    _log.error("%s", task, exc_info=error)
-    return f"{type(error).__name__}: {error}; more in the log."
+    _log.error("%s failed", task, exc_info=error)
+    return f"{task}: {type(error).__name__}: {error}; more in the log."
 
 
 class TaskRunner:

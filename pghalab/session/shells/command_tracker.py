@@ -153,10 +153,7 @@ class CommandTracker:
             return
         run = LiveRun(step.id, fails=step.kind.fails)
         self._task_runner.runs[step.id] = run
-        self._background.spawn(self._judge_unseen(backend, run), "checking a command")
-
-    async def _judge_unseen(self, backend: Backend, run: LiveRun) -> None:
-        await self._follow_judgement(backend, run, None, "", 0.0)
+        self._background.spawn(self._follow_judgement(backend, run, None, "", 0.0), "checking a command")
 
     def find_running(self, step: Step) -> ShellCommand | None:
         """Return the step's own command if it runs in a shell now."""
