@@ -64,9 +64,7 @@ def is_self_signed(classroom: Classroom) -> bool:
 def require_public_url(url: str) -> str:
     """Return the URL of a reverse proxy if it is valid; raises LabError."""
     if url and not url.startswith(("https://", "http://")):
-        raise LabError(
-            f"{url!r} is not a URL.", fix="For example: --public-url https://class.example.com/", kind="bad-value"
-        )
+        raise LabError(f"{url!r} is not a URL.", fix="For example: --public-url https://class.example.com/")
     return url
 
 
@@ -103,7 +101,7 @@ def load_certificate(cert: str, key: str) -> ssl.SSLContext | None:
     if not cert and not key:
         return None
     if not cert or not key:
-        raise LabError("`--cert` and `--key` belong together.", fix="Add the other one.", kind="bad-value")
+        raise LabError("`--cert` and `--key` belong together.", fix="Add the other one.")
     _check_certificate(cert, _read_pem(cert), key, _read_pem(key))
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     try:
@@ -158,7 +156,7 @@ def _check_certificate(cert: str, chain: bytes, key: str, secret: bytes) -> None
 
 
 def _unusable(reason: str, fix: str = "") -> LabError:
-    return LabError(f"Cannot use the certificate: {reason}.", fix=fix, kind="bad-value")
+    return LabError(f"Cannot use the certificate: {reason}.", fix=fix)
 
 
 def read_certificate_url(cert: str, port: int) -> str:

@@ -122,7 +122,7 @@ class ClassService:
         """Return a participant's name, with a number if another one has it; raises LabError if it is empty."""
         name = truncate(one_line(typed), MAX_NAME_CHARACTERS)
         if not name:
-            raise LabError("Type your name.", kind="bad-value")
+            raise LabError("Type your name.")
         taken = {participant.name for participant in self.read_state().participants}
         unique = name
         number = 1
@@ -253,7 +253,7 @@ class ClassService:
             return await self._diagnose(participants[0])
         if command.action == "remove":
             if not command.participants:
-                raise LabError("Choose whom to remove. To end the class: pghalab class stop", kind="bad-value")
+                raise LabError("Choose whom to remove. To end the class: pghalab class stop")
             self._lab_operations.remove(participants)
             return f"Removing {_name_participants(participants)}."
         return self._start_change(command, participants)
@@ -292,7 +292,7 @@ class ClassService:
     async def _add(self, count: str) -> str:
         """Create more places, and return the message for the board; raises LabError."""
         if not count.isdecimal() or not 1 <= int(count) <= MAX_PARTICIPANTS - len(self.classroom.participants):
-            raise LabError(f"A class has at most {MAX_PARTICIPANTS} participants.", kind="bad-value")
+            raise LabError(f"A class has at most {MAX_PARTICIPANTS} participants.")
         last = max((participant.number for participant in self.classroom.all_participants), default=0)
         for number in range(last + 1, last + 1 + int(count)):
             added = create_participant(number, self.classroom.group)
@@ -306,7 +306,7 @@ class ClassService:
     def _describe_address(self, numbers: Sequence[int]) -> str:
         """Return the personal URL of a participant on any machine, with a warning; raises LabError."""
         if len(numbers) != 1:
-            raise LabError("Choose one participant.", kind="bad-value")
+            raise LabError("Choose one participant.")
         for participant in self.read_state().participants:
             if participant.number == numbers[0] and participant.name and not participant.removed:
                 address = urljoin(self._address, f"../{participant.code}/")

@@ -104,7 +104,6 @@ def _set_aside(path: Path, reason: UnusableFile) -> LabError:
     return DamagedClass(
         f"Cannot continue the class: {path} is damaged, because {reason}. It was saved as {new_path}.",
         fix="Remove its labs: pghalab class stop",
-        kind="state-folder",
     )
 
 

@@ -104,7 +104,7 @@ def read_recording(path: Path) -> CourseRecording:
         head: RecordingHeader = from_json(RecordingHeader, first, _MAX_TEXT_CHARACTERS)
         steps = {step.step: step for step in _read_runs(lines[1:])}
     except FileNotFoundError:
-        raise LabError(f"The recording {path} does not exist.", kind="bad-value") from None
+        raise LabError(f"The recording {path} does not exist.") from None
     except (OSError, ValueError, EOFError, zlib.error, RecursionError) as error:
         reason = getattr(error, "strerror", None) or "it is damaged, or not a pghalab recording"
         if isinstance(error, UnusableFile):
@@ -112,7 +112,6 @@ def read_recording(path: Path) -> CourseRecording:
         raise LabError(
             f"Cannot read the recording {path}: {reason}.",
             fix="Create a new one: pghalab journal export --format recording FILE",
-            kind="bad-value",
         ) from error
     return CourseRecording(head, steps, ClusterTimeline(lines[1 + len(steps) :]))
 

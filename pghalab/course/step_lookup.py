@@ -57,7 +57,7 @@ def find_lessons(course: Course, names: Sequence[str]) -> tuple[Lesson, ...]:
             elif ends := LESSON_RANGE.fullmatch(name):
                 lessons += _list_range(course, find_lesson(course, ends[1]), find_lesson(course, ends[2]))
             elif routes := ", ".join(course.definition.routes):
-                raise LabError(error.what, fix=f"{error.fix}\nRoutes: {routes}", kind="bad-value") from None
+                raise LabError(error.what, fix=f"{error.fix}\nRoutes: {routes}") from None
             else:
                 raise
     if not has_route:
@@ -76,7 +76,7 @@ def _find_route(course: Course, name: str) -> str:
 def _list_range(course: Course, first: Lesson, last: Lesson) -> list[Lesson]:
     if first.number > last.number:
         fix = f"Write the lower number first: {last.number}-{first.number}"
-        raise LabError(f"The range {first.number}-{last.number} has no lessons.", fix=fix, kind="bad-value")
+        raise LabError(f"The range {first.number}-{last.number} has no lessons.", fix=fix)
     return course.list_range(first.number, last.number)
 
 
@@ -147,4 +147,4 @@ def _unknown(course: Course, name: str) -> LabError:
         fix = f"Similar names: {', '.join(lessons.get(similar_id, similar_id) for similar_id in similar)}"
     else:
         fix = f"Lessons: {', '.join(lessons.values())}"
-    return LabError(f"The course has no lesson and no step `{name}`.", fix=fix, kind="bad-value")
+    return LabError(f"The course has no lesson and no step `{name}`.", fix=fix)

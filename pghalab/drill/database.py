@@ -56,7 +56,7 @@ async def load_schema(leader: Node, script: str) -> None:
                 f"The nodes lack {join_words(missing)}. Leave out each of them, and the tables that need it: "
                 "pg_dump --exclude-extension NAME --exclude-table NAME"
             )
-    raise LabError(f"The file of --init failed: {_find_error(output.stderr)}", fix=fix, kind="bad-value")
+    raise LabError(f"The file of --init failed: {_find_error(output.stderr)}", fix=fix)
 
 
 async def run_check(leader: Node, script: str) -> list[str]:
@@ -65,10 +65,10 @@ async def run_check(leader: Node, script: str) -> list[str]:
     output = await leader.run(command, user="postgres", stdin=script, timeout=MAX_SCRIPT_SECONDS)
     if output.exit_status:
         fix = "It needs queries that only read, and that return no row if the data is right."
-        raise LabError(f"The file of --check failed: {_find_error(output.stderr)}", fix=fix, kind="bad-value")
+        raise LabError(f"The file of --check failed: {_find_error(output.stderr)}", fix=fix)
     if len(output.stdout) >= MAX_CAPTURED_CHARACTERS:
         fix = "Select fewer columns, or add LIMIT. One row is enough to fail."
-        raise LabError("The file of --check returned more than 1 MB.", fix=fix, kind="bad-value")
+        raise LabError("The file of --check returned more than 1 MB.", fix=fix)
     return [one_line(row) for row in output.stdout.split("\0")[:-1]]
 
 

@@ -132,7 +132,7 @@ class HostProgram:
         except OSError as error:
             os.close(reader)
             fix = "Check that the command runs in this folder without pghalab."
-            raise LabError(f"Cannot start {command[0]}: {error.strerror}.", fix=fix, kind="bad-value") from error
+            raise LabError(f"Cannot start {command[0]}: {error.strerror}.", fix=fix) from error
         finally:
             os.close(writer)
         os.set_blocking(reader, False)

@@ -34,7 +34,7 @@ def check_url(url: str) -> None:
         valid = False
     if not valid:
         fix = "Example: --probe http://localhost:8000/orders"
-        raise LabError("The value of `--probe` is not an HTTP URL.", fix=fix, kind="bad-value")
+        raise LabError("The value of `--probe` is not an HTTP URL.", fix=fix)
 
 
 async def request(url: str, timeout: float) -> str:

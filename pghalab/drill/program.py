@@ -31,19 +31,19 @@ CONNECT_SECONDS = 5
 async def check_program(spec: ProgramSpec, engine: Engine) -> None:
     """Raise LabError if the program is missing, or could not reach a lab. No lab has to exist yet."""
     if any(not entry.partition("=")[0] for entry in spec.env):
-        raise LabError("A value of `--env` has no name.", fix="Use `--env NAME=VALUE`.", kind="bad-value")
+        raise LabError("A value of `--env` has no name.", fix="Use `--env NAME=VALUE`.")
     if spec.image:
         await _check_image(spec, engine)
         await _check_networks(spec, engine)
         return
     if not spec.command:
-        raise LabError("The program is missing.", fix="Add `--image IMAGE`, or `-- COMMAND`.", kind="bad-value")
+        raise LabError("The program is missing.", fix="Add `--image IMAGE`, or `-- COMMAND`.")
     if obstacle := find_obstacle(sys.platform, engine.address.url, await engine.info()):
         raise _unreachable(obstacle)
     paths = [entry.removeprefix("PATH=") for entry in spec.env if entry.startswith("PATH=")]
     if not shutil.which(spec.name, path=paths[-1] if paths else None):
         fix = "Check its name and permissions. Write the command and its arguments as separate words after `--`."
-        raise LabError(f"The command {spec.name} was not found, or is not executable.", fix=fix, kind="bad-value")
+        raise LabError(f"The command {spec.name} was not found, or is not executable.", fix=fix)
 
 
 def find_obstacle(platform: str, engine_url: str, info: Mapping[str, Any]) -> str:
@@ -82,10 +82,10 @@ async def _check_image(spec: ProgramSpec, engine: Engine) -> None:
     image = await engine.query(f"Inspecting the image {spec.image}", find_image, engine.api, spec.image)
     if not image:
         fix = f"Build it, or pull it: {find_client_command()} pull {spec.image}"
-        raise LabError(f"The container engine has no image {spec.image}.", fix=fix, kind="bad-value")
+        raise LabError(f"The container engine has no image {spec.image}.", fix=fix)
     config = image.get("Config") or {}
     if not (spec.command or config.get("Cmd") or config.get("Entrypoint")):
-        raise LabError(f"The image {spec.image} has no command.", fix="Add one after `--`.", kind="bad-value")
+        raise LabError(f"The image {spec.image} has no command.", fix="Add one after `--`.")
 
 
 async def _check_networks(spec: ProgramSpec, engine: Engine) -> None:
@@ -98,7 +98,7 @@ async def _check_networks(spec: ProgramSpec, engine: Engine) -> None:
         if name not in names:
             command = f"{find_client_command()} network ls"
             fix = f"Start your other services first. Compose names its network PROJECT_default; see: {command}"
-            raise LabError(f"Your program cannot join a network {one_line(name)}.", fix=fix, kind="bad-value")
+            raise LabError(f"Your program cannot join a network {one_line(name)}.", fix=fix)
 
 
 async def _find_host_address(settings: LabSettings) -> str:

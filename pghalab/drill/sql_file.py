@@ -28,7 +28,7 @@ def read_sql(name: str | None, fix: str) -> str:
         return read_text(Path(name), MAX_SQL_BYTES) if name else ""
     except (OSError, UnusableFile) as error:
         reason = error.strerror if isinstance(error, OSError) else error
-        raise LabError(f"Cannot read {name}: {reason}", fix=fix, kind="bad-value") from error
+        raise LabError(f"Cannot read {name}: {reason}", fix=fix) from error
 
 
 def read_schema(name: str | None) -> str:
@@ -53,7 +53,7 @@ def _refuse_other_formats(name: str) -> None:
         return
     target = _choose_target()
     fix = f"Convert it, and then use --init {target}: {command} > {target}"
-    raise LabError(f"Cannot read {name} as SQL: {problem}.", fix=fix, kind="bad-value")
+    raise LabError(f"Cannot read {name} as SQL: {problem}.", fix=fix)
 
 
 def _find_archive_format(path: Path) -> str | None:

@@ -33,15 +33,11 @@ ErrorKind = Literal[
     "ulimit-refused",
     "engine-timeout",
     # The lab on it
-    "no-image",
     "no-lab",
     "taken",
     "subnet-taken",
-    "differs",
     "not-found",
-    "controlled",
     # A node and the connection to it
-    "no-node",
     "not-running",
     "paused",
     "no-network",
@@ -53,10 +49,6 @@ ErrorKind = Literal[
     "timeout",
     # A service on a node
     "no-answer",
-    # This machine
-    "state-folder",
-    "no-space",
-    "bad-value",
     # A task
     "reported",
 ]
@@ -66,8 +58,8 @@ An error needs a kind only if some code handles it differently from others.
 
 - `no-engine`: no engine answers at its address; `no-permission`: the user may not use it; `engine-settings`: the docker
   client's settings are invalid; `engine-refused`: the engine returned an error; `engine-timeout`: the engine timed out.
-- `no-lab`: the lab does not exist; `taken`: a name, address or subnet is in use outside the lab; `differs`: the lab
-  exists with other settings; `not-found`: the object does not exist; `controlled`: another console controls the lab.
+- `no-lab`: the lab does not exist; `taken`: a name, address or subnet is in use outside the lab; `not-found`: the
+  object does not exist.
 - `subnet-taken`: another network has got the subnet since pghalab listed the networks.
 - `connecting`: the connection is being opened; `unreachable`: the node does not answer; `refused`: the node refuses
   the login or has another host key; `busy`: all sessions are in use.

@@ -149,7 +149,7 @@ def create_playlist(
     """
     lessons = find_lessons(course, names) if names else course.find_route("")
     if not lessons:
-        raise LabError("No lesson could be read.", fix="Run pghalab lint to see the errors.", kind="bad-value")
+        raise LabError("No lesson could be read.", fix="Run pghalab lint to see the errors.")
     return Playlist(course, lessons, has_optional, slot_minutes)
 
 

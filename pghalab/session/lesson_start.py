@@ -105,7 +105,6 @@ async def return_to_start(
                 f"The steps or files before this lesson have changed since snapshot {name}. To run them again, the "
                 f"lab {lab.name} needs new nodes, but it has your data.",
                 fix="Use another lab, or delete this one: pghalab down -f",
-                kind="differs",
             )
         report(f"The steps or files before this lesson have changed since snapshot {name}.\n")
         if not snapshots[name].belongs_to_user:

@@ -93,7 +93,7 @@ async def create_instructor_lab(name: str, snapshot: SnapshotInfo, report: Repor
             return False
         capacity = measure_capacity(await engine.info())
     if not capacity.labs:
-        raise LabError(f"It does not fit beside the class. {capacity.scarcest}", kind="no-space")
+        raise LabError(f"It does not fit beside the class. {capacity.scarcest}")
     course = await asyncio.to_thread(load_course)
     async with open_lab(name):
         # Its user has deleted the earlier cluster. A participant keeps the finished lessons in a new lab.

@@ -28,5 +28,4 @@ def require_isolation(info: Mapping[str, Any], platform: str = sys.platform) -> 
     raise LabError(
         f"{engine} cannot cut off the labs, so participants could reach your local network and the internet.",
         fix="Use Docker Engine on Linux. If you trust everyone who gets the address, add `--allow-no-isolation`.",
-        kind="differs",
     )

@@ -66,13 +66,11 @@ async def find_other_nodes(engine: Engine) -> list[SwarmNode]:
         raise LabError(
             "The container engine is not in a swarm.",
             fix="Start one: docker swarm init\nThen run the command that it prints on each of the other machines.",
-            kind="differs",
         )
     if not swarm.get("ControlAvailable"):
         raise LabError(
             "This machine is not a manager of its swarm.",
             fix=f"Start the class on a manager, or run there: docker node promote {info.get('Name')}",
-            kind="differs",
         )
     others = []
     for node in await engine.query("Listing the machines of the swarm", engine.api.nodes):
@@ -218,7 +216,6 @@ def explain_task(machine: SwarmMachine, task: ServerTask | None, port: int) -> L
         return LabError(
             f"The machine {name} does not have the images of the class.",
             fix=f"Copy them: docker save {task.images} | ssh {name} docker load",
-            kind="no-image",
         )
     if task is not None and task.state in ENDED:
         return LabError(

@@ -87,11 +87,7 @@ def _require_capacity(names: Sequence[str], capacities: Sequence[int], count: in
     for name, capacity in zip(names, capacities, strict=True):
         say(f"{capacity} labs fit on {name}.")
     if count > sum(capacities) and not force:
-        raise LabError(
-            f"{count} labs do not fit.",
-            fix=f"Start {sum(capacities)}, or add `--force` to try it anyway.",
-            kind="no-space",
-        )
+        raise LabError(f"{count} labs do not fit.", fix=f"Start {sum(capacities)}, or add `--force` to try it anyway.")
 
 
 async def _follow_start(engine: Engine, classroom: Classroom) -> None:

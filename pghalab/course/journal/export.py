@@ -288,7 +288,6 @@ def _parse_boundary(course: Course, text: str, *, end: bool = False) -> RangeBou
             raise LabError(
                 f"{text!r} is not a lesson or a time.",
                 fix=f"Examples of times: 2026-01-31, '2026-01-31 14:05', 14:05 (today). {error.fix}",
-                kind="bad-value",
             ) from None
     if end:
         moment += _find_last_unit(text)

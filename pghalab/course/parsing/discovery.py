@@ -77,7 +77,6 @@ def use_recorded_course(course_id: str) -> Iterator[None]:
         raise LabError(
             f"This is a recording of the course {course_id}, which is not installed.",
             fix="Name its folder: pghalab --course FOLDER replay FILE",
-            kind="bad-value",
         ) from None
     with use_course(BUILTIN if folder is None else str(folder)):
         yield
@@ -101,7 +100,7 @@ def find_chosen_course() -> Path | None:
         return find_course(name)
     except LabError as error:
         fix = f"{paths.user_settings_file()} names it. Correct or remove that line."
-        raise LabError(error.what, fix=fix, kind="bad-value") from error
+        raise LabError(error.what, fix=fix) from error
 
 
 def find_authored_course() -> str | None:
@@ -122,7 +121,7 @@ def read_chosen_definition() -> CourseDefinition | None:
         return read_definition(path)
     except (LessonError, OSError, UnusableFile) as error:
         where = f"{path}:{error.line}" if isinstance(error, LessonError) else path
-        raise LabError(f"Cannot use the course: {where}: {error}", kind="bad-value") from error
+        raise LabError(f"Cannot use the course: {where}: {error}") from error
 
 
 def find_course(name: str) -> Path | None:
@@ -147,15 +146,14 @@ def find_course(name: str) -> Path | None:
         raise LabError(
             f"The package {installed[0].package} does not have the lessons of the course {name}.",
             fix='Ask its author to include them. With setuptools, `package-data` needs `"*" = ["**/*"]`.',
-            kind="bad-value",
         )
     if folder.is_dir():
         packaged = find_packaged_course(folder)
         fix = (
             f"Open the one in it: pghalab --course {packaged}" if packaged else "Create one: pghalab course new FOLDER"
         )
-        raise LabError(f"{name} is not a course, because it has no course.yaml.", fix=fix, kind="bad-value")
-    raise LabError(f"There is no course {name}.", fix="List the installed ones: pghalab course", kind="bad-value")
+        raise LabError(f"{name} is not a course, because it has no course.yaml.", fix=fix)
+    raise LabError(f"There is no course {name}.", fix="List the installed ones: pghalab course")
 
 
 def read_setting() -> tuple[str, list[str]]:

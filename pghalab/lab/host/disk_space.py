@@ -40,9 +40,7 @@ def required_bytes() -> int:
         gigabytes = -1.0
     if not 0 <= gigabytes < 1e6:
         raise LabError(
-            f"PGHALAB_MIN_FREE_GB={text!r} is not a valid number of GiB.",
-            fix="Example: PGHALAB_MIN_FREE_GB=3",
-            kind="bad-value",
+            f"PGHALAB_MIN_FREE_GB={text!r} is not a valid number of GiB.", fix="Example: PGHALAB_MIN_FREE_GB=3"
         )
     return int(gigabytes * GIB)
 
@@ -83,7 +81,6 @@ def require_free_space(info: Mapping[str, Any] | None) -> None:
                 f"the lab needs {required / GIB:.1f} GiB.",
                 fix=f"Free some space ({find_client_command()} system df shows what the engine uses), "
                 "or set PGHALAB_MIN_FREE_GB.",
-                kind="no-space",
             )
 
 

@@ -108,10 +108,9 @@ def open_socket(host: str, port: int) -> socket.socket:
         raise LabError(
             f"{host!r} is not an address.",
             fix="Use an address of this machine, for example --listen 192.168.1.20, or 0.0.0.0 for all of them.",
-            kind="bad-value",
         ) from error
     if not 0 <= port < 65536:
-        raise LabError(f"{port} is not a port.", fix="Choose a port from 1 to 65535 with --port.", kind="bad-value")
+        raise LabError(f"{port} is not a port.", fix="Choose a port from 1 to 65535 with --port.")
     listening = socket.socket(socket.AF_INET6 if kind == 6 else socket.AF_INET, socket.SOCK_STREAM)
     try:
         listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -135,13 +134,10 @@ def _listen_error(host: str, port: int, error: OSError) -> LabError:
         return LabError(
             f"This machine does not have the address {host}.",
             fix="`ip address` (or `ifconfig`) lists its addresses; 0.0.0.0 means all of them.",
-            kind="bad-value",
         )
     if error.errno in (errno.EACCES, errno.EPERM):
-        return LabError(
-            f"You are not allowed to use port {port}.", fix="Choose a port above 1023 with --port.", kind="bad-value"
-        )
-    return LabError(f"Cannot listen on port {port} of {host}: {error.strerror or error}.", kind="bad-value")
+        return LabError(f"You are not allowed to use port {port}.", fix="Choose a port above 1023 with --port.")
+    return LabError(f"Cannot listen on port {port} of {host}: {error.strerror or error}.")
 
 
 def reachable_addresses(host: str) -> list[str]:

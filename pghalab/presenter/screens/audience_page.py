@@ -70,9 +70,7 @@ async def control_page(app: PresentingApp) -> None:
     process = app.page_process
     if app.session.state.read_only:
         raise LabError(
-            "Only the console that controls the lab can serve the audience's page.",
-            fix="Press `T` to take control.",
-            kind="controlled",
+            "Only the console that controls the lab can serve the audience's page.", fix="Press `T` to take control."
         )
     addresses = _find_addresses(app) or await _start_page(app)
     if not addresses:

@@ -287,7 +287,7 @@ class Shells:
             raise self._state.lab_error or LabError("the lab is not open yet.", node=node)
         lab_node = backend.lab.nodes.get(node)
         if lab_node is None:
-            raise LabError(f"this lab has no node {node}.", kind="no-node")
+            raise LabError(f"this lab has no node {node}.")
         self._links.watch(backend.lab)
         self._last += 1
         shell = Shell(
