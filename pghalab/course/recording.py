@@ -1,8 +1,8 @@
 """Read and write recordings: the saved runs of a course's steps, which can be replayed without a lab.
 
 A recording is a gzip file of JSON lines: a header with the versions, a line for each step, and the cluster states from
-the lab's journal (`course/journal/cluster_history.py`). It uses the node names of the lessons, and contains no
-secrets.
+the lab's journal (`course/journal/cluster_history.py`). It uses the node names of the lessons, unless its header has
+others, and contains no secrets.
 """
 
 from __future__ import annotations
@@ -21,10 +21,9 @@ from pghalab.codec import from_json, to_json, to_tagged_json, wire_name
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.journal.cluster_history import ClusterTimeline
 from pghalab.course.journal.journal import Versions
-from pghalab.course.journal.storage import parse_entry
 from pghalab.course.models import Course, Step, hash_course
 from pghalab.course.run import Run
-from pghalab.course.templating import PLACEHOLDER, LabNames, list_lesson_nodes
+from pghalab.course.templating import PLACEHOLDER, LabNames
 from pghalab.lab.host.files import UnusableFile, get_version, open_regular, require_size
 from pghalab.lab.types import LabError
 
@@ -51,6 +50,10 @@ class RecordingHeader:
     """When its first command was run, as `time.time`."""
     nodes: int
     versions: Versions
+    prefix: str = "pgha"
+    subnet: str = "192.168.50"
+    network: str = "pghanet"
+    auth_method: str = "scram-sha-256"
 
     @property
     def programs(self) -> str:
@@ -70,6 +73,12 @@ class CourseRecording:
     timeline: ClusterTimeline
 
     @property
+    def names(self) -> LabNames:
+        """The node name prefix, subnet, authentication method and network of the lab that was recorded."""
+        auth: Any = self.head.auth_method
+        return LabNames(self.head.prefix, self.head.subnet, auth, self.head.network)
+
+    @property
     def course_id(self) -> str:
         """The id of the recorded course."""
         others = {get_course_id(step) for step in self.steps} - {BUILTIN}
@@ -78,7 +87,7 @@ class CourseRecording:
     @property
     def node_names(self) -> tuple[str, ...]:
         """The nodes of the recorded lab."""
-        return list_lesson_nodes(self.head.nodes)
+        return tuple(f"{self.head.prefix}{number}" for number in range(1, self.head.nodes + 1))
 
 
 def write_recording(head: RecordingHeader, lines: Iterable[bytes]) -> bytes:
@@ -97,7 +106,7 @@ def read_recording(path: Path) -> CourseRecording:
         if data.count(b"\n") > MAX_LINES:
             raise UnusableFile(f"it has more than {MAX_LINES:,} lines")
         lines = data.split(b"\n")
-        first = parse_entry(lines[0]) or {}
+        first = _read_first_line(lines[0])
         if first.get("format") != FORMAT:
             raise UnusableFile("it is not a pghalab recording")
         get_version(first, VERSION)
@@ -114,6 +123,15 @@ def read_recording(path: Path) -> CourseRecording:
             fix="Create a new one: pghalab journal export --format recording FILE",
         ) from error
     return CourseRecording(head, steps, ClusterTimeline(lines[1 + len(steps) :]))
+
+
+def _read_first_line(line: bytes) -> dict[str, Any]:
+    """Return the header, or an empty one if the file has none."""
+    try:
+        header = json.loads(line)
+    except (ValueError, RecursionError):
+        return {}
+    return header if isinstance(header, dict) else {}
 
 
 def _read_runs(lines: Iterable[bytes]) -> Iterator[Run]:
@@ -178,7 +196,7 @@ def find_outdated_steps(course: Course, recorded: CourseRecording) -> list[str]:
         played = recorded.steps.get(step.id)
         if played is None:
             outdated.append(f"`{step.id}` is missing")
-        elif step.kind.target.command and not command_pattern(step, LabNames()).fullmatch(played.command):
+        elif step.kind.target.command and not command_pattern(step, recorded.names).fullmatch(played.command):
             outdated.append(f"`{step.id}` now runs a different command")
     return outdated
 

@@ -13,7 +13,6 @@ from typing import Any, NoReturn
 
 from pghalab.cluster.models import Publish
 from pghalab.course.recording import CourseRecording
-from pghalab.course.templating import LabNames
 from pghalab.lab.settings import LabSettings, default_settings
 from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.types import (
@@ -115,14 +114,14 @@ class RecordedLab:
     def __init__(self, position: PlaybackPosition, on_close: Callable[[], object]) -> None:
         """`on_close` is called when the lab is closed."""
         head = position.recorded.head
-        names = LabNames()
+        auth: Any = head.auth_method
         self.settings: LabSettings = replace(
             default_settings(REPLAY_LAB),
-            prefix=names.prefix,
-            subnet=names.subnet,
-            network=names.network,
+            prefix=head.prefix,
+            subnet=head.subnet,
+            network=head.network,
             nodes=head.nodes,
-            auth_method=names.auth_method,
+            auth_method=auth,
         )
         self.name = REPLAY_LAB
         self.prefix = self.settings.prefix

@@ -5,7 +5,6 @@ from itertools import pairwise
 from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.output_diff.models import summarize
 from pghalab.course.recording import command_pattern
-from pghalab.course.templating import LabNames
 from tests.recorders.observation import list_member_states
 
 
@@ -24,7 +23,7 @@ def _find_fault(step, recorded):
     run = recorded.steps.get(step.id)
     if run is None:
         return "is missing"
-    if step.kind.target.command and not command_pattern(step, LabNames()).fullmatch(run.command):
+    if step.kind.target.command and not command_pattern(step, recorded.names).fullmatch(run.command):
         return "did not run its command"
     if step.checks and not (run.results and all(result.ok for result in run.results)):
         return "has not passed its checks"
@@ -32,5 +31,5 @@ def _find_fault(step, recorded):
     expected = list_member_states(step.expect)
     if expected and (listed := list_member_states(run.output)) != expected:
         return f"lists the members as {', '.join(listed)}"
-    comparison = compare_step(step, run.output, LabNames()) if run.command else None
+    comparison = compare_step(step, run.output, recorded.names) if run.command else None
     return "" if comparison is None or comparison.fits else f"has an unexpected output: {summarize(comparison)}"

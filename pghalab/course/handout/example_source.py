@@ -148,7 +148,7 @@ class ExampleSource(Source):
 
 def _select_runs(course: Course, recording: CourseRecording, names: LabNames) -> dict[str, Run]:
     """Return the recorded runs that fit the course: they have its node names, and the step's present command."""
-    if names != LabNames():
+    if recording.names != names:
         return {}
     runs = {}
     for step in course.steps:

@@ -51,6 +51,7 @@ def test_shipped_recording_names_its_date_and_versions(shipped):
     assert SHIPPED.stat().st_size <= 300_000
     assert 1_700_000_000 < shipped.head.made < time.time() + 86_400 * 365
     assert {"postgresql", "patroni", "etcd"} <= set(shipped.head.versions.image)
+    assert shipped.names == LabNames(), "it is in the names of the lessons"
 
 
 def test_shipped_recording_is_from_this_release(shipped):
