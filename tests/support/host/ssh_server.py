@@ -162,6 +162,7 @@ class Machine:
             process_factory=self._process,
             encoding=None,
             line_editor=False,
+            max_sessions=64,  # as in the nodes' sshd_config
             config=None,
         )
         self.proxy = Proxy(self._acceptor.get_port())
