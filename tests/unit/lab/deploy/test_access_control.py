@@ -150,14 +150,14 @@ async def test_read_only_access_installs_no_key(docker, tmp_path):
 async def test_filter_state_is_read_on_connect(access):
     for name, state in (("pgha1", "closed\n"), ("pgha2", "open\n")):
         await access.update_filter_state(FakeNode(name, answers={STATE: state}))
-    (notice,) = access.notices
+    (notice,) = access.filter_warnings
     assert "on pgha2, because the lab is open" in notice and "pghalab up --no-open" in notice
     with pytest.raises(LabError, match="Permission denied") as raised:
         await access.update_filter_state(
             FakeNode("pgha1", answers={STATE: CommandOutput(1, "", "cat: Permission denied\n", 0.0)})
         )
     assert raised.value.node == "pgha1"
-    assert access.notices == [notice]
+    assert access.filter_warnings == [notice]
 
 
 async def test_filter_changes_only_where_needed(docker, access):
