@@ -22,7 +22,7 @@ from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.settings import load_settings
 from pghalab.out import say, say_error, say_json, table
 from pghalab.presenter.audience.address import check_address
-from pghalab.presenter.playlist import create_playlist
+from pghalab.presenter.playlist import create_playlist, shown_steps
 from pghalab.presenter.rehearsal import (
     RehearsalResult,
     changes_lab,
@@ -30,7 +30,6 @@ from pghalab.presenter.rehearsal import (
     rehearse_all,
     restored_lab,
     restored_progress,
-    shown_steps,
 )
 from pghalab.presenter.settings import load
 from pghalab.presenter.setup_checks import check_resources, check_setup

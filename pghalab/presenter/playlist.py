@@ -17,6 +17,11 @@ from pghalab.lab.types import LabError
 from pghalab.presenter.pages import get_caption
 
 
+def shown_steps(lesson: Lesson, *, optional: bool) -> tuple[Step, ...]:
+    """Return a lesson's steps, with or without the `optional` ones. A lesson that has no others is shown whole."""
+    return tuple(step for step in lesson.steps if optional or not step.optional) or lesson.steps
+
+
 @dataclass(frozen=True)
 class Playlist:
     """The lessons of a presentation."""
@@ -44,8 +49,8 @@ class Playlist:
         return tuple(dict.fromkeys(lines))
 
     def list_steps(self, lesson: Lesson) -> Sequence[Step]:
-        """Return the presented steps of a lesson. A lesson that has only optional steps is presented whole."""
-        return [step for step in lesson.steps if self.has_optional or not step.optional] or lesson.steps
+        """Return the presented steps of a lesson."""
+        return shown_steps(lesson, optional=self.has_optional)
 
     def list_pages(self, lesson: Lesson) -> Sequence[Step]:
         """Return the steps of a lesson that are pages.

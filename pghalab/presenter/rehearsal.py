@@ -20,6 +20,7 @@ from pghalab.course.steps import WaitStep
 from pghalab.lab.host import files
 from pghalab.lab.types import LabError, Report
 from pghalab.presenter.pages import appears_at_once
+from pghalab.presenter.playlist import shown_steps
 from pghalab.presenter.typing_simulator import TypingSpeed, simulate_delays
 from pghalab.session.backend import SessionLab
 from pghalab.session.lab_tasks import revert_lesson
@@ -94,11 +95,6 @@ def describe_failure(report: StepReport) -> str:
 def changes_lab(course: Course, lessons: Sequence[Lesson]) -> bool:
     """Return whether a rehearsal of these lessons runs any command."""
     return any(step.kind.acts for lesson in lessons for step in (*find_building_steps(course, lesson), *lesson.steps))
-
-
-def shown_steps(lesson: Lesson, *, optional: bool) -> tuple[Step, ...]:
-    """Return the steps of a lesson that are rehearsed, with or without the `optional` ones."""
-    return tuple(step for step in lesson.steps if optional or not step.optional)
 
 
 async def rehearse(
