@@ -45,41 +45,46 @@ def from_json(kind: Any, data: Any, max_length: int | None = None) -> Any:
     Unknown keys are ignored, so that an older pghalab can read the files of a newer one. `max_length` limits the
     characters of a text and the entries of a list.
     """
-    if kind is Any or kind is object:
-        return data
-    if is_dataclass(kind) and isinstance(kind, type):
-        return _dataclass(kind, data, max_length)
-    origin = get_origin(kind)
+    # The plain types come first: most values have one, and inspecting a type is slow.
+    if kind is str:
+        is_valid = isinstance(data, str) and (max_length is None or len(data) <= max_length)
+    elif kind is float:
+        is_valid = type(data) in (int, float) and abs(data) < MAX_FLOAT
+    elif kind is None or kind is types.NoneType:
+        is_valid = data is None
+    elif kind is int or kind is bool:
+        is_valid = type(data) is kind
+    elif kind is Any or kind is object:
+        is_valid = True
+    else:
+        return _from_compound_json(kind, data, max_length)
+    if not is_valid:
+        raise ValueError(f"{data!r:.80} is not {kind}")
+    return float(data) if kind is float else data
+
+
+def _from_compound_json(kind: Any, data: Any, max_length: int | None) -> Any:
+    origin = get_origin(kind) or kind
     arguments = get_args(kind)
     if origin in (Union, types.UnionType):
         return _one_of(arguments, data, max_length)
     if origin is Literal:
         if data in arguments:
             return data
-    elif origin in (tuple, list, frozenset, set) or kind in (tuple, list):
+    elif is_dataclass(origin) and isinstance(origin, type):
+        return _dataclass(origin, data, max_length)
+    elif origin in (tuple, list, frozenset, set):
         if isinstance(data, list) and (max_length is None or len(data) <= max_length):
-            return _sequence(origin or kind, arguments, data, max_length)
-    elif isinstance(origin or kind, type) and issubclass(origin or kind, Mapping):
+            return _sequence(origin, arguments, data, max_length)
+    elif issubclass(origin, Mapping):
         if isinstance(data, dict):
             key, value = arguments or (Any, Any)
             return {from_json(key, name, max_length): from_json(value, item, max_length) for name, item in data.items()}
-    elif isinstance(kind, type) and issubclass(kind, StrEnum):
+    elif issubclass(origin, StrEnum):
         if data in list(kind):
             return kind(data)
-    elif kind is Path:
-        if isinstance(data, str):
-            return Path(data)
-    elif kind is float:
-        if isinstance(data, (int, float)) and not isinstance(data, bool) and abs(data) < MAX_FLOAT:
-            return float(data)
-    elif kind is None or kind is type(None):
-        if data is None:
-            return None
-    elif kind is str:
-        if isinstance(data, str) and (max_length is None or len(data) <= max_length):
-            return data
-    elif isinstance(kind, type) and type(data) is kind:
-        return data
+    elif kind is Path and isinstance(data, str):
+        return Path(data)
     raise ValueError(f"{data!r:.80} is not {kind}")
 
 
@@ -131,6 +136,8 @@ def _dataclass(kind: type, data: Any, max_length: int | None) -> Any:
 
 
 def _one_of(kinds: tuple[Any, ...], data: Any, max_length: int | None) -> Any:
+    if data is None and types.NoneType in kinds:
+        return None
     for kind in kinds:
         try:
             return from_json(kind, data, max_length)

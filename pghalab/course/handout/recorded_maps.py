@@ -21,6 +21,8 @@ COLUMNS = 56
 """The width at which the map has its usual boxes."""
 OUTAGE_SECONDS = 8
 """How long writes must have been refused for a map of the outage."""
+SAMPLE_SECONDS = 3
+"""The interval at which a step is searched for an outage. Reading a moment of the recording is slow."""
 FAILOVER_STEP = "failover-kill"
 """The step whose outage stands for the widget `failover`."""
 
@@ -40,12 +42,12 @@ class RecordedMaps:
         run = self._runs[step.id]
         if self._is_outage(run.at) or self._is_outage(self._find_result_time(step)):
             return []
-        moments = (run.at + second for second in range(int(run.ended - run.at)))
+        moments = (run.at + second for second in range(0, int(run.ended - run.at), SAMPLE_SECONDS))
         for is_outage, group in groupby(moments, self._is_outage):
-            seconds = list(group)
-            if is_outage and len(seconds) > OUTAGE_SECONDS:
+            samples = list(group)
+            if is_outage and len(samples) * SAMPLE_SECONDS > OUTAGE_SECONDS:
                 # At its start, not every source has reported the failure, and at its end the recovery has begun.
-                middle = seconds[len(seconds) // 2]
+                middle = samples[len(samples) // 2]
                 return self._draw(self._align_with_writers(middle), "Recorded map, during the outage")
         return []
 
