@@ -22,7 +22,9 @@ from pghalab.codec import to_json
 from pghalab.commands.lab_context import open_lab
 from pghalab.commands.parser import CommandParser
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
+from pghalab.course.models import Course
 from pghalab.course.parsing.discovery import read_chosen_definition
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.lesson_progress import describe_unfinished_lesson
 from pghalab.course.running.failure_causes import diagnose_lab_once
 from pghalab.course.running.runner import Runner
@@ -74,21 +76,29 @@ async def _show(arguments: argparse.Namespace) -> int:
         if arguments.watch:
             await _follow(lab, as_json=arguments.json)
             return 0
-        cluster, diagnosis = await examine_lab(lab)
+        course = _load_valid_course()
+        cluster, diagnosis = await examine_lab(lab, course)
         status = exit_status(cluster)
         diagnosis = diagnosis.rank_by(find_alerts(cluster))
         if arguments.json:
             say_json({**_as_json(lab.name, cluster, status), "why": diagnosis.to_json()})
         else:
-            unfinished = await _describe_unfinished_lesson(lab)
+            unfinished = [] if course is None else await _describe_unfinished_lesson(lab, course)
             say("\n".join([format_tables(cluster), *unfinished, *format_diagnosis(diagnosis)]))
         return status
 
 
-async def examine_lab(lab: LocalLab) -> tuple[ClusterState, LabDiagnosis]:
-    """Return the state of the cluster, and the mistakes that may explain it."""
+def _load_valid_course() -> Course | None:
+    # A mistake in the course is reported when the lab is opened.
+    with suppress(LabError):
+        return load_course()
+    return None
+
+
+async def examine_lab(lab: LocalLab, course: Course | None = None) -> tuple[ClusterState, LabDiagnosis]:
+    """Return the state of the cluster, and the mistakes that may explain it. A loaded `course` saves time."""
     poll = asyncio.create_task(Monitor(lab, cluster=_create_state()).poll_once())
-    return await asyncio.gather(poll, diagnose_lab_once(lab, poll))
+    return await asyncio.gather(poll, diagnose_lab_once(lab, poll, course))
 
 
 def _create_state() -> ClusterState:
@@ -160,13 +170,11 @@ def format_diagnosis(diagnosis: LabDiagnosis) -> list[str]:
     return mistakes + unchecked
 
 
-async def _describe_unfinished_lesson(lab: LocalLab) -> list[str]:
+async def _describe_unfinished_lesson(lab: LocalLab, course: Course) -> list[str]:
     """Return a line if a lesson has changed the lab and has not put everything back yet."""
-    folder = lab_folder(lab.name)
-    # Without progress, the course need not be loaded.
-    if not (folder / "progress.json").exists():
+    runner = Runner.open(lab, lab_folder(lab.name), course=course, read_only=True)
+    if runner.find_unfinished_lesson() is None:
         return []
-    runner = Runner.open(lab, folder, read_only=True)
     await runner.identity.check_removed()
     lesson = runner.find_unfinished_lesson()
     return [] if lesson is None else [describe_unfinished_lesson(lesson, runner.course, runner.names.adapt_text)]

@@ -15,7 +15,7 @@ from pghalab.course.diagnostics.base import Diagnosis
 from pghalab.course.diagnostics.fixes import REPAIR_KEY
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
 from pghalab.course.diagnostics.persistence import is_permanent, without_restart_advice
-from pghalab.course.models import Step
+from pghalab.course.models import Course, Step
 from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.run import Run
 from pghalab.course.running.preconditions import find_precondition
@@ -102,7 +102,9 @@ class _SharedPoll(ProbeSources):
         return await asyncio.shield(self._poll)
 
 
-async def diagnose_lab_once(lab: Lab, poll: asyncio.Future[ClusterState] | None = None) -> LabDiagnosis:
+async def diagnose_lab_once(
+    lab: Lab, poll: asyncio.Future[ClusterState] | None = None, course: Course | None = None
+) -> LabDiagnosis:
     """Check a lab for all known mistakes, for a caller that has no `Runner` of the course.
 
     The saved progress shows which lessons the user is working on. If the course cannot be loaded, the lab is checked
@@ -110,6 +112,7 @@ async def diagnose_lab_once(lab: Lab, poll: asyncio.Future[ClusterState] | None 
     """
     sources = None if poll is None else _SharedPoll(poll)
     with suppress(LabError):  # A mistake in the course must not prevent the diagnosis.
-        return await Runner.open(lab, lab_folder(lab.name), read_only=True, sources=sources).diagnose_lab()
+        runner = Runner.open(lab, lab_folder(lab.name), course=course, read_only=True, sources=sources)
+        return await runner.diagnose_lab()
     async with aclosing(ClusterProbe(lab, sources)) as probe:
         return await diagnose_lab(probe, LabNames.from_lab(lab))
