@@ -9,14 +9,18 @@ import sys
 import tempfile
 from dataclasses import asdict
 
-from tests.bench import classroom, console, failover_report, open_step, play
+from tests.bench import classroom, commands, console, failover_report, open_step, play
 from tests.bench.figure import Figure, compare
 from tests.bench.lab import bench_lab
 from tests.bench.plain_cluster import measure_baselines
 
-PARTS = ("start", "goto", "restore", "idle", "step", "keys", "story", "leader", "class", "report", "play")
+PARTS = (
+    *("start", "handout", "journal", "report"),
+    *("goto", "restore", "idle", "keys", "story", "leader"),
+    *("status", "snapshot", "step", "class", "play"),
+)
 LAB_PARTS = {"goto", "restore", "idle", "keys", "story", "leader"}
-BASELINE_PARTS = {"goto", "restore", "idle", "class"}
+BASELINE_PARTS = {"goto", "restore", "snapshot", "idle", "class"}
 """These are compared with the plain cluster."""
 
 
@@ -28,6 +32,7 @@ def measure(parts):
             seconds_by_name, bare = console.measure_start()
             for name, seconds in seconds_by_name.items():
                 yield compare(f"{name} / empty app", seconds, bare, "s", limit=1 if name == "--help" else 2.3)
+        yield from measure_documents(parts)
         if "report" in parts:
             size, seconds, baseline, memory = failover_report.measure_report()
             unit = f"s of processor time for {size / 1e9:.2f} GB"
@@ -44,11 +49,38 @@ def measure(parts):
             with bench_lab(folder) as lab:
                 yield from measure_lab(lab, parts, baselines)
                 yield from measure_latencies(lab, parts)
+        if parts & {"status", "snapshot"}:
+            with bench_lab(folder) as lab:
+                yield from measure_lab_commands(lab, parts, baselines)
         if "step" in parts:
             with bench_lab(folder) as lab:
                 yield from measure_open_steps(lab)
         if "play" in parts:
             yield play.measure_start()
+
+
+def measure_documents(parts):
+    """Yield the figures of the commands that write a document without a lab."""
+    if "handout" in parts:
+        for name, seconds, baseline in commands.measure_handouts():
+            yield compare(f"handout, {name} / markdown-it", seconds, baseline, "s", limit=20)
+    if "journal" in parts:
+        for courses, seconds, baseline in commands.measure_journal_exports():
+            yield compare(f"journal export, {courses} × course / json.tool", seconds, baseline, "s", limit=15)
+
+
+def measure_lab_commands(lab, parts, baselines):
+    """Yield the figures of the commands that save, check and remove a healthy lab."""
+    lab.pghalab("goto", "replication")
+    if "snapshot" in parts:
+        seconds = lab.pghalab("snapshot", "bench")
+        yield compare("snapshot / plain docker", seconds, baselines.snapshot_seconds, "s", limit=2)
+    if "status" in parts:
+        for name, seconds, baseline in commands.measure_reports(lab):
+            yield compare(f"{name} / by hand", seconds, baseline, "s", limit=5 if "healthy" in name else 1)
+    if "snapshot" in parts:
+        seconds = lab.pghalab("down", "-f", "--yes")
+        yield compare("down -f / plain docker", seconds, baselines.removal_seconds, "s", limit=2)
 
 
 def measure_lab(lab, parts, baselines):

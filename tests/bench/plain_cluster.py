@@ -32,7 +32,9 @@ kill $!
 
 class Baselines(NamedTuple):
     creation_seconds: float
+    snapshot_seconds: float
     restore_seconds: float
+    removal_seconds: float
     watch_core_share: float
     """What `patronictl list -W` needs."""
 
@@ -42,8 +44,10 @@ def measure_baselines(lab):
     cluster = PlainCluster(plan_deployment(load_settings(lab.name), "unused"))
     creation_seconds = _time(cluster.create)
     before, after = map(int, _run_on(cluster.leader, WATCH).split())
-    cluster.save()
-    return Baselines(creation_seconds, _time(cluster.restore), (after - before) / 1e9 / WATCH_SECONDS)
+    watch_core_share = (after - before) / 1e9 / WATCH_SECONDS
+    snapshot_seconds = _time(cluster.save)
+    restore_seconds = _time(cluster.restore)
+    return Baselines(creation_seconds, snapshot_seconds, restore_seconds, _time(cluster.remove), watch_core_share)
 
 
 class PlainCluster:
@@ -76,12 +80,21 @@ class PlainCluster:
 
     def restore(self):
         """Replace the containers and their data, until the leader accepts writes and the replicas are starting."""
-        # Docker 20.10 can hang if two containers leave a network at the same moment.
-        for node in self._plan.nodes:
-            _docker("rm", "--force", node.container)
+        self._remove_containers()
         self._run_with_volumes("find /live -mindepth 2 -delete && cp -a /saved/. /live && rm /live/*/17/data/*.pid")
         _run_parallel(_start_node, self._plan.nodes)
         self._start_services()
+
+    def remove(self):
+        """Remove the containers, the volumes with their copy, and the network."""
+        self._remove_containers()
+        _docker("volume", "rm", self._saved, *(volume.name for volume in self._plan.volumes))
+        _docker("network", "rm", self._plan.network.name)
+
+    def _remove_containers(self):
+        # Docker 20.10 can hang if two containers leave a network at the same moment.
+        for node in self._plan.nodes:
+            _docker("rm", "--force", node.container)
 
     def _start_services(self):
         _run_on_all(self._plan.nodes, START_ETCD)
