@@ -4,6 +4,7 @@ import pytest
 from textual import events
 
 from pghalab.lab.types import LinkChanged
+from pghalab.session.events import CourseRead
 from pghalab.widgets.shell.shell_pane import Tab
 from pghalab.widgets.shell.terminal import TerminalView
 from tests.support.course.sample_steps import READ, START_ON_NODE, START_ON_PGHA1
@@ -96,6 +97,19 @@ async def test_hint_appears_while_the_shell_keeps_its_line(create_shell_console,
         assert screen.focus_manager.is_reading == (paragraphs > 1), "the page replaces a view that is too small"
         await pilot.press("t")
         await until(pilot, lambda: terminal.typed == b"st")
+
+
+async def test_hint_key_waits_for_the_page_and_its_hint_outlasts_a_new_rendering(create_shell_console):
+    console = create_shell_console(START_ON_PGHA1, f"{SECOND}\nhints: [Look at the log., Start it.]")
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        screen = await at_step(console, pilot, "start-pgha1")
+        await open_shell(console, pilot)
+        screen.go_to("start-pgha2")
+        screen.action_hint_in_shell()
+        await until(pilot, lambda: "Hint 1 of 2" in painted(console))
+        hints = screen.step_view.query_one(".hints")
+        console.app.session.bus.publish(CourseRead())
+        await until(pilot, lambda: not hints.is_attached and screen.step_view.ready and screen.step_view.hints_shown)
 
 
 async def test_key_does_not_leave_a_step_that_is_not_done(create_shell_console):

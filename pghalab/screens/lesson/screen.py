@@ -5,6 +5,7 @@ The screen has four areas that can get the focus: the lesson, the shells, the li
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import ClassVar
 
 from textual import on, work
@@ -120,6 +121,7 @@ class LessonScreen(PaneScreen):
         """The step's text as it was rendered, with the names of the leader and the replicas at that time."""
         self._rows_seen = 0.0
         """How many rows of the page, from its top, have been on the screen."""
+        self._waiting_actions: list[Callable[[], None]] = []
         self._revealed = ""
         """The id of the last step whose command the user chose to see instead of typing it from memory."""
 
@@ -198,7 +200,10 @@ class LessonScreen(PaneScreen):
         column.withhold(TABLES if self.lesson is self.course.first_failure else ())
         column.put_first(step.watch)
         self.query_one(CompactStepView).show_first_rows()
+        hints_shown = self.step_view.hints_shown if again else 0
         await self.step_view.show(self.lesson, step, session.state.text)
+        for _ in range(hints_shown):
+            self.step_view.show_hint()
         self._rows_seen = 0.0
         self._show_outline()
         self.query_one(Outline).point_at(f"step:{step.id}")
@@ -218,6 +223,15 @@ class LessonScreen(PaneScreen):
         if not is_page(step) and run is not None and run.outcome in ("failed", "refused"):
             # A setup step has failed in the background, where only its progress line was visible.
             self.hint_controller.diagnose()
+        while self._waiting_actions:
+            self._waiting_actions.pop(0)()
+
+    def _run_on_page(self, action: Callable[[], None]) -> None:
+        """Run an action now, or once the step's page is loaded, so that a key that was typed ahead is not lost."""
+        if self.step_view.ready and self.step_view.step is self.step:
+            action()
+        else:
+            self._waiting_actions.append(action)
 
     def _note_rows_seen(self) -> None:
         view = self.step_view
@@ -522,11 +536,11 @@ class LessonScreen(PaneScreen):
 
     def action_hint(self) -> None:
         """Show the next hint."""
-        self.hint_controller.show_next()
+        self._run_on_page(self.hint_controller.show_next)
 
     def action_hint_in_shell(self) -> None:
         """Show the next hint, and leave the focus in the shell."""
-        self.hint_controller.show_above_shell()
+        self._run_on_page(self.hint_controller.show_above_shell)
 
     def action_expected(self) -> None:
         """Show or hide the expected output."""
