@@ -49,11 +49,11 @@ class ShellLearner(Drawn):
 
     def choose_route(self, title):
         """Choose a route on the first screen."""
-        self.until(lambda screen: title in screen, "the routes")
+        self.until(lambda screen: title in screen and _selected(screen), "the routes")
         while f"▸ {title}" not in self.screen:
-            before = self.screen
+            before = _selected(self.screen)
             self.press("j")
-            self.until(lambda screen, before=before: _selected(screen) != _selected(before), "the next line")
+            self.until(lambda screen, before=before: _selected(screen) not in ("", before), "the next line")
         self.press(ENTER)
 
     def restart(self):
@@ -110,4 +110,6 @@ class ShellLearner(Drawn):
 
 
 def _selected(screen):
-    return next((line for line in screen.splitlines() if "▸" in line), "")
+    """Return the title of the selected line, without the preview beside it."""
+    match = re.search(r"▸ (\S+(?: \S+)*)", screen)
+    return match[1] if match else ""
