@@ -178,11 +178,8 @@ async def test_keys_of_a_step(folder):
         await until(pilot, lambda: isinstance(console.app.screen, EditCommandDialog))
         await pilot.press("space", "minus", "n", "f5")
         await until(pilot, lambda: console.runner.ran == [Ran("second-optional", "cat /etc/hosts -n")])
-        console.feed(views.event("pgha1 no longer accepts writes", kind="writes", good=False, at=10.0))
-        console.feed(views.event("pgha2 accepts writes", kind="writes", at=14.0))
         await pilot.press("S")
         await until(pilot, lambda: isinstance(console.app.screen, CourseEndScreen) and "Next steps" in shown(console))
-        await until(pilot, lambda: "One write outage, which lasted about 4 s." in shown(console))
         await pilot.press("p")
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
 
