@@ -106,7 +106,7 @@ async def test_title_and_goal_stay_beside_the_shell_and_output_stands_once(conso
         terminal = await entered(console, pilot)
         await until(pilot, lambda: "○ The first member is up" in painted(console))
         assert screen.step.title in painted(console)
-        assert "F4: hint  Ctrl-]: lesson" in offered(console)
+        assert "Ctrl-]: lesson  F4: hint" in offered(console)
         terminal.begin("start etcd")
         terminal.say(b"it has started\r\n")
         console.start_etcd("pgha1", "pgha2")

@@ -162,11 +162,11 @@ def list_shell_keys(page: LessonPageState, shell: ShellState) -> list[str]:
     keys = list(shell.leave_keys)
     if effect := _label_continue_key(page, shell):
         keys.append(f"{{typing.go-on}}: {effect}")
+    keys.append("{shell.leave}: lesson")
     if page.is_from_memory:
         keys.append("{typing.hint}: show the command")
     elif page.has_hint:
         keys.append("{typing.hint}: hint")
-    keys.append("{shell.leave}: lesson")
     if shell.has_others and not shell.leave_keys:
         keys.append("{lesson.next-shell}: next shell")
     return keys
