@@ -232,7 +232,7 @@ class DisplayController(LessonController):
 
     def _allocate_rows(self, state: ScreenState, panes: Panes) -> None:
         screen = self._screen
-        if panes.compact_view and state.has_program and self._step.kind.exercise:
+        if (panes.compact_view or state.is_reading) and state.has_program and self._step.kind.exercise:
             state = replace(state, compact_view_rows=self._count_compact_view_rows())
         changes = screen.query_one(ClusterChanges)
         needs = self._measure_cluster(state, panes)
