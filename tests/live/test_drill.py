@@ -57,8 +57,7 @@ def test_examples_pass_and_fail_as_the_manual_says(drills, tmp_path):
     rows = report["failures"]
     assert passed.returncode == 0 and [row["failure"] for row in rows] == list(DRILL_FAILURES)
     assert all(row["program_outage"] and row["lost"] == 0 for row in rows)
-    # If the power cut comes after the client's deadline, a second connection has a commit in flight.
-    assert report["replication"] == "synchronous" and rows[-1]["unconfirmed"] >= 1
+    assert report["replication"] == "synchronous" and rows[-1]["unconfirmed"] == 1
     # The key of a dead leader lasts at least ttl minus loop_wait.
     assert all(row["cluster_outage"] > 15 and row["leader"].endswith("3") for row in rows[1:4])
 
