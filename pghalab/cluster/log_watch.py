@@ -10,6 +10,7 @@ from typing import Final, Protocol
 from pghalab.cluster.services import find_services, get_last_services
 from pghalab.image.node_programs.discovery import NodeServices
 from pghalab.lab.background import run_in_background
+from pghalab.lab.polling import wait_for_event
 from pghalab.lab.types import LabError, Node
 
 log = logging.getLogger(__name__)
@@ -59,11 +60,7 @@ class LogWatch:
                 async with run_in_background(self._read()):
                     await self._interrupted.wait()
             self._due.clear()
-            try:
-                async with asyncio.timeout(RETRY_SECONDS):
-                    await self._due.wait()
-            except TimeoutError:
-                continue
+            await wait_for_event(self._due, RETRY_SECONDS)
 
     def _build_command(self) -> str:
         return self._reader.build_command(get_last_services(self._node))
