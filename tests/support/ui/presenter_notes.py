@@ -30,7 +30,7 @@ STATUS = PresenterNotes(
     checks=(
         CheckResult("etcd runs as postgres", True, "the server runs", "", "pgha1"),
         CheckResult("Patroni runs as postgres", False, "it does not run", "", "pgha1"),
-        CheckResult("the login works", False, "nobody could look", "", "pgha2", known=False),
+        CheckResult("the login works", False, "the node did not answer", "", "pgha2", known=False),
     ),
     warnings=("The leader is pgha3, but the text of the next step names pgha1.",),
     notes=NOTES,

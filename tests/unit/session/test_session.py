@@ -271,7 +271,7 @@ async def test_console_stays_read_only_if_a_third_one_is_faster(harness, monkeyp
 
 async def test_trouble_is_published_until_it_ends(harness, monkeypatch):
     monkeypatch.setattr(session_module, "RETRY_SECONDS", 0.01)
-    harness.lab.trouble = LabError("The state folder cannot be used.", fix="Mend it.")
+    harness.lab.trouble = LabError("The state folder cannot be used.", fix="Fix it.")
     write_course(harness.folder.parent / "lessons", START)
     session = Session(SessionState("pgha"), connect=harness.connect, lessons=harness.folder.parent / "lessons")
     published = PublishedEvents(session)
