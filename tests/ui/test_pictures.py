@@ -132,7 +132,9 @@ def test_audience_sees_a_command(console, snap_compare, monkeypatch):
     assert snap_compare(console.app, terminal_size=(120, 40), run_before=run)
 
 
-def test_presenter_notes(folder, snap_compare):
+def test_presenter_notes(folder, snap_compare, monkeypatch):
+    # Unlike a console, the host sends only one message, so a slow machine would show a warning.
+    monkeypatch.setattr("pghalab.presenter.screens.notes.MAX_SILENCE_SECONDS", float("inf"))
     app = NotesApp("pgha", folder)
     tasks = []
 
