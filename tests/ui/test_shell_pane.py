@@ -255,7 +255,7 @@ async def test_shell_survives_other_screens_and_a_restart_of_its_node(folder):
             node.link_reason = reason
             console.lab.tell(LinkChanged("pgha1", state, reason))
 
-        link("down", "ssh does not answer")
+        link("down", "ssh does not answer.")
         terminal.end(None)
         await until(pilot, lambda: "✗ ssh does not answer · it reopens when the node is back" in alerts(console))
         link("up")

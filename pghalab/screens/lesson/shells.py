@@ -157,7 +157,7 @@ class ShellArea(ShellPane):
         if shell is None or self._lesson.focus_manager.area != "shell":
             return Content("")
         if shell.state == "lost":
-            return plain(f"✗ {shell.reason} · it reopens when the node is back", BAD)
+            return plain(f"✗ {shell.reason.removesuffix('.')} · it reopens when the node is back", BAD)
         if shell.state == "closed":
             return plain(f"✗ {shell.reason}", BAD)
         # Other steps are checked by their effect, whatever program the user is in.
