@@ -18,4 +18,4 @@ Lower layers never import higher ones, and `session/` and the layers below it ne
 enforces both with import-linter. `docs/development/architecture.md` defines the terms and describes the data flow.
 """
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
