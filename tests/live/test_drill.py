@@ -7,7 +7,6 @@ import shutil
 import signal
 import subprocess
 import sys
-from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
@@ -58,10 +57,7 @@ def test_examples_pass_and_fail_as_the_manual_says(drills, tmp_path):
     rows = report["failures"]
     assert passed.returncode == 0 and [row["failure"] for row in rows] == list(DRILL_FAILURES)
     assert all(row["program_outage"] and row["lost"] == 0 for row in rows)
-    # The client has one commit in flight. If the power cut comes after its deadline, it has sent a second one.
-    output = Path(report["output_file"]).read_text().partition("--- pghalab: replica-lag ---")[2]
-    unanswered = output.count("server closed the connection unexpectedly")
-    assert report["replication"] == "synchronous" and 1 <= rows[-1]["unconfirmed"] <= unanswered
+    assert report["replication"] == "synchronous" and rows[-1]["unconfirmed"] == 1
     # The key of a dead leader lasts at least ttl minus loop_wait.
     assert all(row["cluster_outage"] > 15 and row["leader"].endswith("3") for row in rows[1:4])
 
