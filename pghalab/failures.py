@@ -95,8 +95,15 @@ FAILURES: dict[Failure, FailureKind] = {
     "stop-etcd": FailureKind("pkill -9 -x etcd", undo=(START_ETCD,)),
     # `stop-etcd` on a majority of the members.
     "etcd-loss": FailureKind(in_drill=True),
-    # `cut-replicas`, then `power-cut`. With asynchronous replication, every application loses commits.
-    "replica-lag": FailureKind(kills_leader=True, is_silent=True, in_drill=True),
+    # With asynchronous replication, every application loses commits.
+    "replica-lag": FailureKind(
+        "power-off --lag 3 --at-once --no-wait {node}",
+        undo=(RECONNECT, START_ETCD, START_PATRONI),
+        runs_on_other_node=True,
+        kills_leader=True,
+        is_silent=True,
+        in_drill=True,
+    ),
 }
 """All failures by name, in the order in which a drill injects them."""
 

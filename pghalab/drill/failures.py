@@ -14,9 +14,6 @@ from pghalab.failures import FAILURES, Failure, build_undo_script
 from pghalab.lab.polling import poll
 from pghalab.lab.speed import Deadline
 
-LAG_SECONDS = 3.0
-"""Seconds for which the replicas receive nothing."""
-
 
 async def switch_over(cluster: DrillCluster) -> None:
     """Switch over to the last server, or in synchronous mode to the replica that Patroni allows."""
@@ -32,8 +29,7 @@ async def cause(failure: Failure, cluster: DrillCluster) -> None:
     """Run the shell command that causes a failure of the first server."""
     kind = FAILURES[failure]
     node = cluster.nodes[-1] if kind.runs_on_other_node else cluster.first
-    replicas = [server.address for server in cluster.servers[1:]]
-    await run(node, kind.format_command(cluster.first.name, replicas), user="root")
+    await run(node, kind.format_command(cluster.first.name), user="root")
 
 
 async def lose_etcd(cluster: DrillCluster) -> None:
@@ -53,19 +49,12 @@ async def lose_etcd(cluster: DrillCluster) -> None:
     await cluster.wait_for(lambda: run(cluster.first, "curl -sSf -m 2 http://localhost:2379/health"), "etcd")
 
 
-async def cut_power_during_lag(cluster: DrillCluster) -> None:
-    """Hold back the WAL from both replicas, as a slow network does, and then cut the leader's power."""
-    await cause("cut-replicas", cluster)
-    await asyncio.sleep(LAG_SECONDS)
-    await cause("power-cut", cluster)
-
-
 TRIGGERS: Mapping[Failure, Callable[[DrillCluster], Awaitable[None]]] = {
     "switchover": switch_over,
     "crash": partial(cause, "crash"),
     "power-cut": partial(cause, "power-cut"),
     "freeze": partial(cause, "freeze"),
     "etcd-loss": lose_etcd,
-    "replica-lag": cut_power_during_lag,
+    "replica-lag": partial(cause, "replica-lag"),
 }
 """Each function returns when the old leader accepts no more writes, or when it has survived the loss of etcd."""

@@ -14,7 +14,7 @@ def test_drill_keeps_its_released_names():
 def test_each_failure_can_be_caused():
     assert set(FAILURES) == set(get_args(Failure))
     assert set(TRIGGERS) == set(DRILL_FAILURES)
-    assert set(MOVES) - {BRING_BACK} == {name for name, kind in FAILURES.items() if kind.command}
+    assert {*MOVES, "replica-lag"} - {BRING_BACK} == {name for name, kind in FAILURES.items() if kind.command}
 
 
 def test_each_lasting_failure_has_a_label_and_is_undone():

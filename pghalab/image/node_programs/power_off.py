@@ -69,6 +69,11 @@ sleep 1
 # Otherwise, the server could still commit a request that arrives after its answers were cut off.
 # pghalab connects from the node itself, and would take a dropped connection for a server that hangs.
 DEAF = "sudo iptables -I INPUT ! -i lo -p tcp --dport 5432 -j DROP || exit"
+# The node times the lag itself: the start of this program and its login can take seconds on a busy machine.
+LAG = """
+sudo iptables -I OUTPUT ! -o lo -p tcp --sport 5432 -d {servers} -j DROP || exit
+sleep {seconds}
+"""
 
 
 class StillOn(Exception):
@@ -149,14 +154,17 @@ def expect(sessions: dict[str, subprocess.Popen[bytes]], word: str, problem: str
         ssh.stdin.write(b"\n")
 
 
-def cut_power(victims: Sequence[str], *, at_once: bool, keep_ssh: bool) -> None:
+def cut_power(victims: Sequence[str], *, at_once: bool, keep_ssh: bool, lag: int = 0) -> None:
     """Firewall the nodes, kill their processes, and verify both; raises StillOn.
 
     Unless `at_once` is set, the clients are cut off a second earlier, so that the replicas get the last commit. With
-    `keep_ssh`, the other nodes can still log in over ssh.
+    `keep_ssh`, the other nodes can still log in over ssh. For `lag` seconds before all that, the replicas receive
+    nothing.
     """
     servers = list_servers()
     hold = DEAF if at_once else HOLD.format(servers=",".join(servers), after=len(servers) + 1)
+    if lag:
+        hold = LAG.format(servers=",".join(servers), seconds=lag) + hold
     script = CUT.format(hold=hold)
     if keep_ssh:
         script += "read -r"
@@ -280,6 +288,8 @@ def parse_arguments() -> argparse.Namespace:
     )
     parser.add_argument("nodes", nargs="*", metavar="NODE", help="default: the server that accepts writes")
     parser.add_argument("--at-once", action="store_true", help="do not hold back the clients for a second first")
+    # The drill's `replica-lag`. A longer lag would need a longer timeout, so it is not offered to users.
+    parser.add_argument("--lag", type=int, default=0, help=argparse.SUPPRESS)
     parser.add_argument("--keep-ssh", action="store_true", help="let `heal` revive the nodes from any other node")
     parser.add_argument("--no-wait", action="store_true", help="return as soon as the nodes are off")
     arguments = parser.parse_args()
@@ -300,7 +310,7 @@ def main() -> int:
         if socket.gethostname() in victims:
             raise StillOn(f"{socket.gethostname()} cannot turn itself off; run power-off on another node")
         leader_died = not arguments.nodes or bool(find_leaders(victims))
-        cut_power(victims, at_once=arguments.at_once, keep_ssh=arguments.keep_ssh)
+        cut_power(victims, at_once=arguments.at_once, keep_ssh=arguments.keep_ssh, lag=arguments.lag)
     except StillOn as error:
         cut.problem = str(error)
         cut.save()
