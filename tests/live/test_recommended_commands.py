@@ -15,7 +15,6 @@ STANDBYS = "psql -Atc 'show synchronous_standby_names'"
 STREAMING = "psql -Atc \"select count(*) from pg_stat_replication where state = 'streaming'\" | grep -x 2"
 # Lesson, the first words of a command, and a pattern of its output on the leader.
 QUERIES = (
-    ("own-machines", "alerts -q", "pg_replication_slots"),
     ("faults", "etcdctl alarm", r"\A\Z"),
     ("gitlab", "patronictl list", "Leader"),
     ("gitlab", 'psql -c "select slot_name', r"\| t +\| reserved"),
@@ -59,6 +58,8 @@ async def _read_cluster(reader):
     for lesson, start, pattern in QUERIES:
         command = find_command(read_lesson(lesson), start)
         assert re.search(pattern, await reader.run("pgha1", command)), command
+    (alerts,) = reader.read_commands("own-alerts")
+    assert "pg_replication_slots" in await reader.run("pgha1", alerts)
     status = find_command(COURSE.step("leader-list").notes, "curl http://pgha1:8008")
     assert '"role"' in await reader.run("pgha1", status)
     for start in ("pg_last_wal_receive", "pg_last_wal_replay"):
@@ -77,10 +78,10 @@ async def _upgrade_without_checksums(reader):
 
 
 async def _create_application_role(reader):
-    starts = ("create role", "\\password shop", "create database")
+    starts = ("create role", "\\password app", "create database")
     options = " ".join(f"-c {shlex.quote(find_command(read_lesson('leader'), start))}" for start in starts)
     await reader.run("pgha1", f"psql -v ON_ERROR_STOP=1 {options}", "secret\nsecret\n")
-    await reader.run("pgha1", "PGPASSWORD=secret psql -h 127.0.0.1 -U shop shop -c 'create table own ()'")
+    await reader.run("pgha1", "PGPASSWORD=secret psql -h 127.0.0.1 -U app app -c 'create table own ()'")
 
 
 async def _edit_rules(reader):
