@@ -98,14 +98,26 @@ class Follower:
         began = time.monotonic()
         if first:
             self._show(name, first, *self.run(name, first, folder))
+        old_leader = self.find_leader(name) if "patronictl switchover" in last else ""
         while True:
             status, printed = self.run(name, last, folder)
+            if old_leader and "status unknown" in printed:
+                self._show(name, last, status, printed)
+                self._wait_for_new_leader(name, old_leader)
+                return
             missing = [words for number, words in block.expected if not _appears(printed, number, words)]
             if (status == 0 and not missing) or time.monotonic() - began > self.patience:
                 break
             time.sleep(1)
         self._show(name, last, status, printed)
         assert not missing, f"{name}: {last}\n{printed}\nExpected: {missing}"
+
+    def _wait_for_new_leader(self, name, old_leader):
+        """Wait as the README says after `status unknown`, instead of switching again."""
+        deadline = time.monotonic() + self.patience
+        while self.find_leader(name) in ("", old_leader):
+            assert time.monotonic() < deadline, f"no server has replaced {old_leader}"
+            time.sleep(1)
 
     def _show(self, name, commands, status, printed):
         print(f"{time.strftime('%T')} {name}\n{commands}\n{printed}")
