@@ -1,6 +1,6 @@
-"""The command lines of the released manual, and a user who types them.
+"""The command lines of the released manuals, and a user who types them.
 
-`python -m tests.released_commands` prints the lines of the release that the list lacks.
+`python -m tests.released_commands` prints the released lines that the list lacks.
 """
 
 from __future__ import annotations
@@ -19,7 +19,8 @@ from pathlib import Path
 
 from tests.support.paths import ROOT
 
-RELEASE = "0eeb58a6"
+RELEASES = ("0eeb58a6", "45d1d7aa")
+"""The commits of 0.9.0 and 0.10.0."""
 LIST = ROOT / "tests/recordings/released-commands.txt"
 RUN_BY = "run by "
 COVERED_BY = "covered by "
@@ -51,6 +52,11 @@ def collect(commit: str) -> set[str]:
         texts += [" ".join(span.split()) for block in prose.split("\n\n") for span in re.findall(r"`([^`]+)`", block)]
         found |= {match[1] for text in texts if (match := _COMMAND.fullmatch(text))}
     return found
+
+
+def collect_released() -> set[str]:
+    """Return the command lines of all `RELEASES`; raises CalledProcessError if a commit is missing."""
+    return {line for commit in RELEASES for line in collect(commit)}
 
 
 def read_list() -> list[tuple[str, str]]:
@@ -165,4 +171,4 @@ class User:
 
 
 if __name__ == "__main__":
-    print("\n".join(sorted(collect(RELEASE) - dict(read_list()).keys())))
+    print("\n".join(sorted(collect_released() - dict(read_list()).keys())))

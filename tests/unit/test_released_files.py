@@ -78,6 +78,7 @@ def test_progress(state):
         ("20cee25e", 41),
         ("0f6faa90", 41),
         ("0eeb58a6", 42),
+        ("45d1d7aa", 42),
     ],
 )
 async def test_finished_course_opens_as_finished(tmp_path, lab, sources, release, lessons):
